@@ -23,10 +23,10 @@ export interface EtcdServers {
   remove(address: string): Promise<() => Promise<void>>
 }
 
-/** Returns the command of etcd that is not installed, if any. */
-export function missingEtcd(): string | undefined {
+/** Returns the first command that is not installed, if any. */
+export function missingCommand(commands: readonly string[] = ['etcd', 'etcdctl']): string | undefined {
   const folders = (process.env.PATH ?? '').split(delimiter)
-  return ['etcd', 'etcdctl'].find(command => !folders.some(folder => existsSync(join(folder, command))))
+  return commands.find(command => !folders.some(folder => existsSync(join(folder, command))))
 }
 
 function launch(directory: string, command: string, args: readonly string[]): ChildProcess {

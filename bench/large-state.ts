@@ -9,7 +9,7 @@ import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
 import { isTrial, recordTable } from './record.js'
-import { checkDirectory, DISK, etcdBlocker, type Store } from './store.js'
+import { checkDirectory, DISK, peerBlocker, type Store } from './store.js'
 import type { StoreReading } from './store-process.js'
 import { Trio } from './trio.js'
 
@@ -164,7 +164,7 @@ const seconds = Number(options.seconds)
 if (!(seconds > 0)) refuse(`--seconds: '${options.seconds}' is not a positive number`)
 if (options.write && divisor > 1 && !isTrial) refuse('--write records only the full sizes')
 checkDirectory(options.directory)
-const blocker = systems.includes('etcd') && etcdBlocker()
+const blocker = systems.includes('etcd') && peerBlocker()
 if (blocker) refuse(`${blocker}; --systems corosync-ts leaves etcd out`)
 await expectQuiet(options.write)
 

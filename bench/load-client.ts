@@ -6,7 +6,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { CHECKOUT } from './checkout.js'
-import { missingEtcd } from './etcd.js'
+import { missingCommand } from './etcd.js'
 import { goEnvironment } from './go-environment.js'
 import { end } from './store.js'
 
@@ -49,7 +49,7 @@ type Spawn = (command: string, args: string[]) => ChildProcess
 
 /** Compiles the client of etcd. Returns the reason why etcd cannot be measured, if any. */
 export function buildEtcdClient(): string | undefined {
-  const missing = missingEtcd()
+  const missing = missingCommand()
   if (missing !== undefined) return `${missing} is not installed`
   const env = goEnvironment()
   const { status, stderr } = spawnSync('go', ['build', '-o', ETCD_CLIENT, ETCD_SOURCE], { env, encoding: 'utf8' })

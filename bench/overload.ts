@@ -15,7 +15,7 @@ import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { memoryKibibytes, processorSeconds } from './readings.js'
-import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
+import { checkDirectory, DISK, end, peerBlocker } from './store.js'
 import { startTlsServers, type TlsServers } from './tls-servers.js'
 
 const CLIENT = fileURLToPath(new URL('./overload-clients.js', import.meta.url))
@@ -175,7 +175,7 @@ function report(method: string, bySystem: Record<string, Row>): void {
   console.log(`\n${method}; ${machine()}\n\n${figureTable(['', ...Object.keys(bySystem)], rows)}`)
 }
 
-const blocker = etcdBlocker()
+const blocker = peerBlocker()
 if (blocker !== undefined && parts.includes('etcd')) console.error(`left out: etcd: ${blocker}`)
 report(
   `${clients} clients offer ${factor} times the peak for ${seconds} s, each with up to ${pending} pending writes`,

@@ -16,6 +16,7 @@ const VERSION_COMMANDS = {
   corosync: ['corosync', '-v'],
   libcpg: ['dpkg-query', '--show', 'libcpg4'],
   etcd: ['etcd', '--version'],
+  NATS: ['nats-server', '--version'],
   Pacemaker: ['pacemakerd', '--version'],
   keepalived: ['keepalived', '--version'],
 } as const

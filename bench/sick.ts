@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { byName, choices, itemsOf, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
-import { missingEtcd } from './etcd.js'
+import { missingCommand } from './etcd.js'
 import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { clockMs, median } from './readings.js'
@@ -99,7 +99,7 @@ const trials = planPasses(systems, faults, sizes, victims)
   .flat()
   .filter(trial => !stored.has(trialName(idOf(trial))))
 if (minutes > 0 && trials.length > 0) {
-  const missing = trials.some(({ system }) => system.isEtcd) && missingEtcd()
+  const missing = trials.some(({ system }) => system.isEtcd) && missingCommand()
   const blocker = missing ? `${missing} is not in PATH; --systems selects the others` : interopSkipReason()
   if (blocker) refuse(blocker)
   await expectQuiet(options.write)

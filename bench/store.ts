@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { existsSync, statfsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { refuse } from './command-line.js'
-import { missingEtcd } from './etcd.js'
+import { missingCommand } from './etcd.js'
 import type { StoreReading, StoreRequest } from './store-process.js'
 
 export const clients = process.env.COROSYNC_BENCH_CLIENTS ?? ''
@@ -15,10 +15,10 @@ const STORE = fileURLToPath(new URL('./store-process.js', import.meta.url))
 export const DISK = '/var/tmp'
 const TMPFS_MAGIC = 0x01021994
 
-/** Returns the reason why etcd cannot be measured with its Node.js client, or undefined if it can. */
-export function etcdBlocker(): string | undefined {
+/** Returns the reason why a peer, by default etcd, cannot be measured with its Node.js client, if there is one. */
+export function peerBlocker(commands?: readonly string[]): string | undefined {
   if (clients === '') return 'COROSYNC_BENCH_CLIENTS is not set'
-  const missing = missingEtcd()
+  const missing = missingCommand(commands)
   return missing && `${missing} is not installed`
 }
 

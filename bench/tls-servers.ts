@@ -33,6 +33,21 @@ export function tlsFiles(folder: string): TlsFiles {
   return { cert: file('node/server.crt'), key: file('node/server.key'), ca: file('ca.crt') }
 }
 
+/** The ring uses `port`, and the node listens for clients at `port + id`. */
+export function nodeArguments(
+  id: number,
+  port: number,
+  directory: string,
+  folder: string,
+  maxLeaseSeconds: number,
+): string[] {
+  return [
+    ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
+    ...['--state-dir', join(directory, `${id}`), '--secrets-dir', join(folder, 'secrets', 'node')],
+    ...['--listen', `127.0.0.1:${port + id}`, '--max-lease', `${maxLeaseSeconds}`],
+  ]
+}
+
 /** The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. */
 export function startTlsServers(
   system: 'ours' | 'etcd',
@@ -43,16 +58,11 @@ export function startTlsServers(
   lastPort += 100
   const port = lastPort
   const directory = join(folder, `${port}`)
-  const secrets = join(folder, 'secrets', 'node')
   mkdirSync(directory)
   if (system === 'etcd') return startEtcd(directory, port, tlsFiles(folder))
   const addresses = IDS.map(id => `127.0.0.1:${port + id}`)
   const start = (id: number): ChildProcess => {
-    const args = [
-      ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
-      ...['--state-dir', join(directory, `${id}`), '--secrets-dir', secrets, '--listen', addresses[id - 1]!],
-      ...['--max-lease', `${maxLeaseSeconds}`, ...flags],
-    ]
+    const args = [...nodeArguments(id, port, directory, folder, maxLeaseSeconds), ...flags]
     const log = openSync(join(folder, 'nodes.log'), 'a')
     const channel = probe.length > 0 ? 'ipc' : 'ignore'
     const child = spawn(process.execPath, [...probe, NODE, ...args], { stdio: ['ignore', log, log, channel] })
