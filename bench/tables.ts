@@ -194,6 +194,15 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['etcd'],
   },
   {
+    name: 'calls',
+    what: 'maps, restarts, backups, channels, queues, Python and the tools, beside etcd and NATS',
+    program: 'calls',
+    quick: ['--divide', '100'],
+    places: ['calls-maps', 'calls-restarts', 'calls-messaging', 'calls-programs'],
+    peers: ['etcd', 'NATS'],
+    limitMinutes: 30,
+  },
+  {
     name: 'failover',
     what: 'the failover of a service, beside Pacemaker',
     program: 'failover',

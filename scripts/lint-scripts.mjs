@@ -106,7 +106,11 @@ const CHECKS = [
     // One run takes no two modules of the same name.
     check: files =>
       files
-        .map(file => findingsOf('mypy', ['--strict', '--follow-imports=silent', '--cache-dir=/dev/null', file]))
+        .map(file =>
+          findingsOf('mypy', ['--strict', '--follow-imports=silent', '--cache-dir=/dev/null', file], {
+            env: { ...process.env, MYPYPATH: 'examples/languages' },
+          }),
+        )
         .join(''),
   },
   { name: 'go', language: 'go', check: goFindingsOf },
