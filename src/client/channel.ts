@@ -25,6 +25,7 @@ import {
 } from '../coordination/channels/options.js'
 import type { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import { ServerStreamReader } from '../coordination/server-connection/stream-reader.js'
+import type { OwnershipPeriod } from '../coordination/service/store-access.js'
 import { isInterruption } from '../coordination/sessions/protocol.js'
 import type { PublishBatcher } from './publish-batcher.js'
 import type { SessionAccess } from './session-access.js'
@@ -117,7 +118,8 @@ export class ClientChannel<Value> {
     const retainMs = options.retainMs === Number.POSITIVE_INFINITY ? 'forever' : options.retainMs
     const signal = options.signal ?? undefined
     const bytes = this.#format.encode(value)
-    if ((retainMs ?? signal) === undefined && !this.#isClosed) await this.#shared.batcher.add(this.#publishAll, bytes)
+    const { access, batcher } = this.#shared
+    if ((retainMs ?? signal) === undefined && !this.#isClosed) await batcher.add(this.#publishAll, access.period, bytes)
     else
       await this.#callOnce(
         (server, { handle }) => server.call('channel.publish', { handle, value: bytes, retainMs }),
@@ -126,7 +128,7 @@ export class ClientChannel<Value> {
       )
   }
 
-  readonly #publishAll = (values: readonly Uint8Array[], bytes: number): Promise<void> =>
+  readonly #publishAll = (values: readonly Uint8Array[], bytes: number, period: OwnershipPeriod): Promise<void> =>
     this.#callOnce(
       (server, { handle, sharesFrames }) =>
         sharesFrames
@@ -134,6 +136,7 @@ export class ClientChannel<Value> {
           : allAccepted(values.map(value => server.call('channel.publish', { handle, value }))),
       undefined,
       bytes,
+      period,
     )
 
   /**
@@ -261,11 +264,15 @@ export class ClientChannel<Value> {
     }
   }
 
-  async #callOnce(send: ChannelAction<unknown>, signal: AbortSignal | undefined, requestBytes?: number): Promise<void> {
+  async #callOnce(
+    send: ChannelAction<unknown>,
+    signal: AbortSignal | undefined,
+    requestBytes?: number,
+    period: OwnershipPeriod = this.#shared.access.period,
+  ): Promise<void> {
     const { access, unrepeatable } = this.#shared
     let sending: Promise<unknown> | undefined
     let isOver = false
-    const { period } = access
     try {
       const failure = await this.#withHandle(
         async (server, channel) => {

@@ -2,15 +2,18 @@
 
 import type { Requester } from '../connection/core/departure.js'
 import { BATCH_EVENTS_MAX, sizeOfPublication } from '../coordination/channels/batches.js'
+import type { OwnershipPeriod } from '../coordination/service/store-access.js'
 
 /** A larger batch gains little, and would wait for memory in the server. A larger event is sent alone. */
 export const BATCH_BYTES_MAX = 32 << 10
 
 /** Queues the call for a batch at once. Each channel has its own. */
-type SendBatch = (values: readonly Uint8Array[], bytes: number) => Promise<void>
+type SendBatch = (values: readonly Uint8Array[], bytes: number, period: OwnershipPeriod) => Promise<void>
 
 interface Batch {
   readonly send: SendBatch
+  /** The period of the calls. If a lock is lost before the batch is sent, its events must be given up. */
+  readonly period: OwnershipPeriod
   readonly values: Uint8Array[]
   bytes: number
   readonly result: Promise<void>
@@ -21,24 +24,24 @@ export class PublishBatcher implements Requester {
   #batch: Batch | undefined
 
   /** Returns the result of the whole batch. */
-  add(send: SendBatch, value: Uint8Array): Promise<void> {
+  add(send: SendBatch, period: OwnershipPeriod, value: Uint8Array): Promise<void> {
     const bytes = sizeOfPublication(value)
-    const open = this.#batch
+    const open = this.#batch?.period === period ? this.#batch : undefined
     const fits = open?.send === send && open.values.length < BATCH_EVENTS_MAX && open.bytes + bytes <= BATCH_BYTES_MAX
-    const batch = fits ? open : this.#begin(send)
+    const batch = fits ? open : this.#begin(send, period)
     batch.values.push(value)
     batch.bytes += bytes
     return batch.result
   }
 
-  #begin(send: SendBatch): Batch {
+  #begin(send: SendBatch, period: OwnershipPeriod): Batch {
     this.flush()
     let resolve: Batch['resolve'] = () => {}
     const result = new Promise<void>(settle => {
       resolve = settle
     })
     Promise.resolve().then(() => this.flush())
-    this.#batch = { send, values: [], bytes: 0, result, resolve }
+    this.#batch = { send, period, values: [], bytes: 0, result, resolve }
     return this.#batch
   }
 
@@ -46,7 +49,7 @@ export class PublishBatcher implements Requester {
   flush(): void {
     const batch = this.#batch
     this.#batch = undefined
-    batch?.resolve(batch.send(batch.values, batch.bytes))
+    batch?.resolve(batch.send(batch.values, batch.bytes, batch.period))
   }
 
   /** A client that closes completes the calls that it has queued by then. */

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CsError } from '../../../src/base/cs-errors.js'
+import { OwnershipPeriods } from '../../../src/client/ownership-periods.js'
 import { BATCH_BYTES_MAX } from '../../../src/client/publish-batcher.js'
 import { type ClientEvent, connect } from '../../../src/client.js'
 import { CallClient } from '../../../src/connection/call-protocol/client.js'
@@ -98,6 +99,19 @@ describe('concurrent publications of a network client', { timeout: 120_000 }, ()
     await Promise.all([second.publish(2), second.publish(3), client.close()])
     assert.deepEqual(await received(4), numbers(4))
     await assert.rejects(first.publish(4), { name: 'ClosedError', applied: 'no' })
+  })
+
+  it('are given up if the client loses a lock later in the same tick', async t => {
+    const review = t.mock.method(OwnershipPeriods.prototype, 'review')
+    const { client, channel, received } = await served(t)
+    await client.map('m').set('k', 1)
+    const periods = review.mock.calls.at(-1)!.this as OwnershipPeriods
+    const outdated = channel.publish('outdated')
+    periods.end(new ClusterError(CsError.TRY_AGAIN, 'the lease has ended'))
+    const later = channel.publish('later')
+    await assert.rejects(outdated, { message: /the lease has ended/, applied: 'no' })
+    await later
+    assert.deepEqual(await received(1), ['later'])
   })
 
   it('are not repeated if the ring has accepted only some of them', async t => {
