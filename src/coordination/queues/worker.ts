@@ -97,6 +97,7 @@ export class QueueWorker {
   #isStopping = false
   /** The stop has cancelled requests that followed a `done`, and so have probably got jobs. */
   #hasUnseenJobs = false
+  #onRequestsEnded: (() => void) | undefined
   #isAborting = false
   #failure: unknown
   #finish: () => void = () => {}
@@ -180,6 +181,11 @@ export class QueueWorker {
     const reason = 'the worker was stopped before the job had finished'
     const end = postpones ? postponementOf(0) : undefined
     await Promise.all(held.map(claim => this.#jobs.revoke(claim, reason, end)))
+    if (this.#hasUnseenJobs && this.#requests.size > 0)
+      await new Promise<void>(resolve => {
+        this.#onRequestsEnded = resolve
+      })
+    if (this.#hasUnseenJobs) await this.#jobs.lastRelease
     timer.cancel()
     this.#finish()
   }
@@ -239,6 +245,7 @@ export class QueueWorker {
 
   #requestEnded(request: AbortController): void {
     this.#requests.delete(request)
+    if (this.#requests.size === 0) this.#onRequestsEnded?.()
     this.#advance()
   }
 

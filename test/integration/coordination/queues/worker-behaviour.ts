@@ -57,28 +57,32 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.ok(earlyRequests >= 25, `${earlyRequests}`)
   })
 
-  it('queue.work() that is stopped during `done` has returned the next job, with no attempt used', async t => {
-    const jobs = stores.on(1).queue<string>('stopped early')
-    const [, id] = await Promise.all(['a', 'b'].map(job => jobs.put(job, { maxAttempts: 1 })))
-    const started: string[] = []
-    let isReleased = false
-    const prototype = Jobs.prototype as unknown as Record<'acknowledge' | 'free', (...args: unknown[]) => Promise<void>>
-    const { acknowledge, free } = prototype
-    t.mock.method(prototype, 'free', async function (this: Jobs, numbers: unknown) {
-      await free.call(this, numbers, () => {})
-      isReleased = true
-    })
-    const stopped = new Promise<boolean>(resolve => {
-      t.mock.method(Jobs.prototype, 'acknowledge', async function (this: Jobs, claim: never) {
-        await acknowledge.call(this, claim)
-        worker.stop().then(() => resolve(isReleased))
+  for (const waitMs of [undefined, 0])
+    it(`queue.work() that is stopped during done has returned the next job unused, with waitMs ${waitMs}`, async t => {
+      const jobs = stores.on(1).queue<string>(`stopped early ${waitMs}`)
+      const [, id] = await Promise.all(['a', 'b'].map(job => jobs.put(job, { maxAttempts: 1 })))
+      const started: string[] = []
+      let isReleased = false
+      const prototype = Jobs.prototype as unknown as Record<
+        'acknowledge' | 'free',
+        (...args: unknown[]) => Promise<void>
+      >
+      const { acknowledge, free } = prototype
+      t.mock.method(prototype, 'free', async function (this: Jobs, numbers: unknown) {
+        await free.call(this, numbers, () => {})
+        isReleased = true
       })
+      const stopped = new Promise<boolean>(resolve => {
+        t.mock.method(Jobs.prototype, 'acknowledge', async function (this: Jobs, claim: never) {
+          await acknowledge.call(this, claim)
+          worker.stop(waitMs === undefined ? {} : { waitMs }).then(() => resolve(isReleased))
+        })
+      })
+      const worker = jobs.work(job => started.push(job.value))
+      assert.equal(await stopped, true)
+      const { state, attempts } = (await jobs.get(id!))!
+      assert.deepEqual([started, state, attempts], [['a'], 'pending', 0])
     })
-    const worker = jobs.work(job => started.push(job.value))
-    assert.equal(await stopped, true)
-    const { state, attempts } = (await jobs.get(id!))!
-    assert.deepEqual([started, state, attempts], [['a'], 'pending', 0])
-  })
 
   it('queue.work() repeats a job whose `done` has failed before it starts the next one', async t => {
     const jobs = stores.on(1).queue<string>('undone')
