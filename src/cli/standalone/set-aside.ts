@@ -1,11 +1,12 @@
 // `corosync-node --set-aside`: gives a stopped node an empty disk, and deletes nothing. In: its settings. Out: a folder
 // `set-aside-TIME` in the state directory. There, a rename is atomic and needs no space, also on a volume of its own.
 
-import { lchownSync, mkdirSync, readdirSync, renameSync, rmdirSync, statSync } from 'node:fs'
+import { lchownSync, mkdirSync, readdirSync, renameSync, rmdirSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { disk } from '../../base/sys/disk.js'
 import { syncDirectory } from '../../base/sys/durable-files.js'
 import { mayHide, mayHoldState } from '../../coordination/storage/host-marker.js'
+import { PROMISE_FILE } from '../../replication/storage/file-names.js'
 import { DirectoryLock, isLocked, isLockName } from '../../replication/storage/lock.js'
 import { withoutPartialFiles } from '../interruption.js'
 import { Failure } from '../tool.js'
@@ -61,6 +62,7 @@ async function checkAndMove(directory: string, options: SetAsideOptions): Promis
     )
   const [folder] = folders
   const reason = folder === undefined ? 'it had no data' : await reasonToMove(directory, folder, options)
+  if (folder !== undefined) voidCleanStop(join(directory, folder, 'locks', PROMISE_FILE))
   // The first rename takes all data at once. What a crash leaves after it is harmless, and a repetition moves it.
   const ordered = [...folders, ...names.filter(name => name !== folder)]
   const target = await withoutPartialFiles(async () => moveInto(directory, ordered))
@@ -95,6 +97,15 @@ async function reasonToMove(directory: string, name: string, options: SetAsideOp
     case 'unknown':
       throw new Error(`the cluster may still count this disk as node ${nodeId}: ${observed}. ${FORCE}`)
   }
+}
+
+/**
+ * The record of a clean stop names the change time of this file. If the cluster grants a lock on other directories,
+ * and these are moved back, the record must not end the pause.
+ */
+function voidCleanStop(file: string): void {
+  const stats = statSync(file, { throwIfNoEntry: false })
+  if (stats !== undefined) utimesSync(file, stats.atime, stats.mtime)
 }
 
 function moveInto(directory: string, names: readonly string[]): string {

@@ -278,6 +278,18 @@ describe('a command that writes files, without a cluster', () => {
     assert.match(await site.run('node --set-aside --state-dir state'), /it had no data/)
   })
 
+  it('voids the record of a clean stop, which names the change time of a file', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    const [state, folder] = [`${site.home}/state`, 'services-corosync-ts-1/locks']
+    mkdirSync(`${state}/${folder}`, { recursive: true })
+    writeFileSync(`${state}/${folder}/promise`, '')
+    const { ctimeMs } = statSync(`${state}/${folder}/promise`)
+    await site.run('node --set-aside --force --state-dir state')
+    const target = readdirSync(state).find(name => name.startsWith('set-aside-'))
+    assert.notEqual(statSync(`${state}/${target}/${folder}/promise`).ctimeMs, ctimeMs)
+  })
+
   it('does not take a link to a missing volume for an empty state directory', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
