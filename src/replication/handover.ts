@@ -11,7 +11,7 @@ const COMMIT_MS = 500
 
 /**
  * The outcome of a handover. `last`: no other replica has this memory-only state, or too few have this durable one.
- * `timed out`: members still lack it.
+ * `timed out`: members still lack it, or cannot know that they have all of it.
  */
 export type HandoverResult = 'done' | 'last' | 'timed out'
 
@@ -49,6 +49,7 @@ export function* handOver(replica: MajorityControl, options: HandoverOptions): H
   if (!hasDeparted() && isAtRisk(replica)) {
     yield* waitForRing(replica, options, deadline)
     yield* waitFor(hasDeparted, options, deadline, ROTATION_MS)
+    if (!hasDeparted() && handover === 'done' && options.now() >= deadline) return 'timed out'
   }
   return handover === 'busy' ? 'timed out' : handover
 }
