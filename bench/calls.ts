@@ -36,7 +36,10 @@ await expectQuiet(options.write)
 
 for (const name of names) {
   const [rows, site] = [new Rows(divisor), new Site(options.directory)]
+  const interrupt = (): Promise<never> => site.close().then(() => process.exit(1))
+  process.once('SIGINT', interrupt).once('SIGTERM', interrupt)
   await GROUPS[name].measure(rows, site).finally(() => site.close())
+  process.off('SIGINT', interrupt).off('SIGTERM', interrupt)
   console.log(`${rows.table}\n`)
   if (options.write) recordTable(`calls-${name}`, 'the time of one operation, both sides in turns', rows.table)
 }
