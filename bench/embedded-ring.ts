@@ -24,6 +24,7 @@ const POLL_MS = 200
 /** A step ends when no write has been slow for this long, so a later pause still counts for it. */
 const STEADY_MS = 3000
 const SLOW_MS = 500
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
 const options = readOptions({
   nodes: { type: 'string', default: '3,16' },
@@ -72,8 +73,19 @@ async function measure(size: number): Promise<number[]> {
   const port = await freePort()
   const stateDir = mkdtempSync(join(tmpdir(), 'corosync-embedded-ring-'))
   const children: Child[] = []
+  let cleanup: Promise<void> | undefined
+  const cleanUp = (): Promise<void> => {
+    cleanup ??= Promise.all(children.map(child => child.stop())).then(() => {
+      rmSync(stateDir, { recursive: true })
+      for (const signal of SIGNALS) process.off(signal, interrupt)
+    })
+    return cleanup
+  }
+  const interrupt = (signal: NodeJS.Signals): void => void cleanUp().then(() => process.kill(process.pid, signal))
+  for (const signal of SIGNALS) process.on(signal, interrupt)
   /** Starts the nodes from this one on, and returns when the last of them has written. */
   const startFrom = async (first: number): Promise<number> => {
+    if (cleanup !== undefined) throw new Error('interrupted')
     for (const { nodeId } of nodes.slice(first - 1)) {
       const node = JSON.stringify({ config: { nodeId, nodes, port }, stateDir })
       const args = [fileURLToPath(import.meta.url), '--library', options.library, '--node', node]
@@ -100,8 +112,7 @@ async function measure(size: number): Promise<number[]> {
     const freezeMs = await longestPauseMs(writer, frozenMs, 0)
     return [(startedMs - beganMs) / 1000, cpuSeconds, returnMs / 1000, freezeMs / 1000]
   } finally {
-    await Promise.all(children.map(child => child.stop()))
-    rmSync(stateDir, { recursive: true })
+    await cleanUp()
   }
 }
 
