@@ -88,7 +88,7 @@ export class ReplicaTimeouts {
     this.#isReported = true
     this.#options.report(
       'warning',
-      `${isUnused ? 'have no data that any node knows of, but would make calls wait' : 'wait'}: ${blockingReason.text}`,
+      `${isUnused ? 'have no data that a voter reports, but would make calls wait' : 'wait'}: ${blockingReason.text}`,
     )
   }
 

@@ -19,7 +19,7 @@ export interface ServiceStatus {
   readonly isReady: boolean
   /** Why `isReady` is false, as text for an operator. */
   readonly notReadyReason?: string
-  /** Set if the service needs a forced recovery, but no voter knows of data in it. Its calls wait. */
+  /** Set if the service needs a forced recovery, but no voter reports data in it. Its calls wait. */
   readonly warning?: string
   /** `disk`: acknowledged writes survive a power cut of all nodes. `unknown`: this node does not have the state. */
   readonly storage: 'disk' | 'memory only' | 'unknown'
@@ -81,7 +81,7 @@ export function replicaReadiness(
   const hasDiskError = expected.failure !== undefined || driver.diskError !== undefined
   if (hasDiskError || !driver.algorithm.blockingReason?.isUnused) return { notReadyReason: reason }
   const effects = 'calls wait, and no node is ready while a voter is down'
-  return { warning: `no node knows of data, but until a forced recovery, ${effects}: ${reason}` }
+  return { warning: `no voter reports data, but until a forced recovery, ${effects}: ${reason}` }
 }
 
 function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {

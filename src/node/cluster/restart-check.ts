@@ -39,7 +39,12 @@ export async function findRestartProblems(cluster: ClusterHandle, mayWrite: bool
  */
 export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): Promise<readonly StopVerdict[]> {
   const judge = async ({ name: service, status, probed }: CheckedReplica): Promise<StopVerdict> => {
-    if (status?.warning !== undefined) return { service, majority: 'kept' }
+    if (status?.warning !== undefined) {
+      // While a voter is down, its data is unknown, and the service makes all other nodes unready.
+      const listed = probed?.listed().lists?.voters ?? [nodeId]
+      const isVoter = [...listed, ...(probed?.driver.algorithm.voters ?? [])].includes(nodeId)
+      return isVoter ? { service, majority: 'lost', reason: status.warning } : { service, majority: 'kept' }
+    }
     if (probed === undefined)
       return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
     const verdict = await probeStop(probed, nodeId)

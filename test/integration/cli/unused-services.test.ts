@@ -72,12 +72,13 @@ describe('a cluster of corosync-node with unused services', { skip: unless('loop
     const { site, server, nodes, start, stop, get, restartWithout, untilReadiness, tool } = await threeNodes(t)
     await tool('set shop mode on')
     await restartWithout(['queues', 'amf', 'sa events'])
-    const warning = /queues and 2 other services: no node knows of data, .* 2 3 restarted .*--force-recovery/
+    const warning = /queues and 2 other services: no voter reports data, .* 2 3 restarted .*--force-recovery/
     assert.match(await tool('--ready'), new RegExp(`^ready\n.*warning: ${warning.source}`))
     for (const id of IDS) await untilReadiness(id, /^200/)
     assert.match(await get(1, 'metrics'), /^corosync_replica_ready\{name="queues"\} 0$/m)
     assert.match(await site.run('explain health', 1), warning)
-    await nodes.get(1)!.until(/warning: The replicas .* have no data that any node knows of/)
+    assert.match(await site.run('explain health --without 1', 2), warning)
+    await nodes.get(1)!.until(/warning: The replicas .* have no data that a voter reports/)
     assert.equal(await tool('get shop mode'), 'on\n')
     const put = site.spawn('services put mails first')
     assert.notEqual((await put.ended).code, 0)
@@ -90,6 +91,7 @@ describe('a cluster of corosync-node with unused services', { skip: unless('loop
     await tool('--ready')
     assert.match(await tool(`--server ${server(1)} --force-recovery`), /queues.*: continuing/)
     assert.doesNotMatch(await tool('--ready'), /warning/)
+    await site.run('explain health --without 1')
     await tool('put mails second')
   })
 

@@ -102,7 +102,7 @@ export interface BlockingReason {
   readonly silent?: readonly number[]
   /** Set if these hosts report the name of the application, or cannot report it. Only for reports. */
   readonly stored?: 'likely' | 'unknown'
-  /** Set if a service needs a forced recovery, and no voter knows of data in it. Only for reports. */
+  /** Set if a service needs a forced recovery, and no voter reports data in it. Only for reports. */
   readonly isUnused?: true
 }
 
