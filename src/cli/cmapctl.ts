@@ -7,6 +7,7 @@ import { EncodingError } from '../base/wire/decode-text.js'
 import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'
 import { ConfigurationMap, type MapChange } from '../connection/core/cmap.js'
 import { errorText } from '../engine/config/errors.js'
+import { whyOnlyEmbedded } from '../engine/config/keys.js'
 import {
   changeJson,
   type KeyAndValue,
@@ -228,6 +229,8 @@ async function setText({ map, terminal }: Job, key: string, type: string, text: 
     }
   })
   if ('problem' in value) throw new Failure(value.problem)
+  const refusal = whyOnlyEmbedded(key, value)
+  if (refusal !== undefined) throw new Failure(`Cannot set ${refusal}`)
   await setKey(map, key, value)
   const warning = valueWarning(key, value, text)
   if (warning !== undefined) terminal.err(warning)

@@ -180,6 +180,7 @@ export function testSetup(description: TestDescription): ExecutiveSetup {
       groupId: () => undefined,
     },
     environment: {},
+    isEmbedded: true,
     withoutDefaultEncryption: true,
   })
   if (!result.ok) throw new EngineError(result.problems.flatMap(problemLines).join('\n'))

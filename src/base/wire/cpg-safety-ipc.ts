@@ -12,6 +12,9 @@ export const CPG_SAFETY_KEY = 'stats.cpg.safe_delivery'
 /** A key in the statistics map: the space-separated ids of absent nodes whose process is known to have exited. */
 export const EXITED_NODES_KEY = 'stats.srp.exited_nodes'
 
+/** A key in the statistics map: `ID:MS` for each removed node for which the timeouts would still have waited. */
+export const TIMEOUTS_LEFT_KEY = 'stats.srp.timeouts_left'
+
 /** A JOIN flag: events are delivered only once every node of the ring has received them. */
 export const JOIN_SAFELY = 0x100
 

@@ -70,7 +70,7 @@ const CONTINUE_MAX_MS = 600_000
 
 const KEY = /^[a-z_0-9]+$/
 
-/** The equivalent text of a corosync.conf. Throws ClusterError for an invalid key or value. */
+/** The text of a corosync.conf for an embedded node. Throws ClusterError for an invalid key or value. */
 export function configurationText(description: NodeDescription): string {
   const totem: Record<string, string | number> = {
     version: 2,

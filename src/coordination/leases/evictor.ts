@@ -2,7 +2,7 @@
 // released. Every replica runs one; repeated commands have no effect. In: the absences, the processes in the group of
 // replicas, the clock. Out: evictions. docs/internals/replication/leases.md has the rules.
 
-import { EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
+import { EXITED_NODES_KEY, TIMEOUTS_LEFT_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import type { GroupEvent } from '../../connection/core/events.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import { includesMember } from '../../connection/core/members.js'
@@ -34,6 +34,8 @@ export class Evictor implements MachineObserver {
   readonly #machine: ConnectedMachine<unknown>
   readonly #driver: ReplicaDriver<unknown>
   readonly #submit: (command: Uint8Array) => Promise<unknown>
+  /** True if an owner without a grant has only requests, which it repeats after an eviction. */
+  readonly #keepsOnlyWaiters: boolean
   /** When the last entry or heartbeat from each node arrived. */
   readonly #heardAt = new Map<number, number>()
   /** This replica may have missed entries and heartbeats before this time. */
@@ -51,7 +53,9 @@ export class Evictor implements MachineObserver {
     machine: ConnectedMachine<unknown>,
     driver: ReplicaDriver<unknown>,
     submit: (command: Uint8Array) => Promise<unknown>,
+    keepsOnlyWaiters = false,
   ) {
+    this.#keepsOnlyWaiters = keepsOnlyWaiters
     this.#cluster = cluster
     this.#machine = machine
     this.#driver = driver
@@ -167,6 +171,11 @@ export class Evictor implements MachineObserver {
     const leaseMs = ownLeaseMs ?? (await length.read())
     const stake = this.#machine.stakeOf(absence)
     if (stake === 'none') return 0
+    // If the lock were released meanwhile, a dead waiter would get it, and block it for a whole lease.
+    // rule: silent-waiter-goes-at-once
+    if (stake === 'kept' && length.followsTimeouts && this.#keepsOnlyWaiters) return 0
+    // rule: silent-owner-follows-timeouts
+    if (stake === 'kept' && length.followsTimeouts) return this.#timeoutsLeftMs(absence.nodeId)
     // Waiters and owners of ephemeral entries send no heartbeats, so their time counts from the removal.
     const keptUntil =
       (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
@@ -194,6 +203,13 @@ export class Evictor implements MachineObserver {
     const ringEndedAt = removedAt - (leaseMs - SLACK_MS)
     // rule: lease-counts-from-end-of-ring
     return Math.max(heardAt, ringEndedAt - LEASE_MARGIN_MS / 2)
+  }
+
+  /** How much longer the timeouts would have kept this node in the ring. */
+  async #timeoutsLeftMs(nodeId: number): Promise<number> {
+    const entry = await this.#cluster.stats.get(TIMEOUTS_LEFT_KEY)
+    // rule: silent-owner-outlasts-removal
+    return Number(new RegExp(`\\b${nodeId}:(\\d+)`).exec(String(entry?.value))?.[1] ?? 0)
   }
 
   /** True if the node's daemon is known to have exited. C daemons and older releases do not report this. */

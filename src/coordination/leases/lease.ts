@@ -70,8 +70,8 @@ export class LeaseLength {
     return this.#removal !== 'no'
   }
 
-  /** True if a holder in a minority gives up early, so that it has as long to stop as without the removal. */
-  get keepsTimeToStop(): boolean {
+  /** True if an early removal only replaces the timeouts, so that other waits last as long as without it. */
+  get followsTimeouts(): boolean {
     return this.#removal === 'auto'
   }
 
@@ -158,8 +158,9 @@ export class Lease {
 
   /** When the lease ends, on the monotonic clock. */
   get end(): number {
+    // A holder in a minority gives up early, so that it has as long to stop as without the removal.
     // rule: minority-leaves-time-to-stop
-    const endsEarly = this.#length.keepsTimeToStop && this.#holder.removal?.() === 'in minority'
+    const endsEarly = this.#length.followsTimeouts && this.#holder.removal?.() === 'in minority'
     return this.#confirmedAt + this.#length.ms - (endsEarly ? LEASE_REST_MS : 0)
   }
 

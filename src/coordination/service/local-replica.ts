@@ -177,7 +177,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         mayDelayElection: hasRingGrown =>
           (hasRingGrown || lease.coversRemovals) && !followsQuorum && !callbacks.isInUse(),
         get quorumTimeoutMs(): number | undefined {
-          return lease.coversRemovals ? lease.callSeconds * 1000 : undefined
+          return lease.coversRemovals && !lease.followsTimeouts ? lease.callSeconds * 1000 : undefined
         },
         onChange: (state, members) => {
           hosts.refresh(driver)
@@ -229,7 +229,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.configured = voters.configured
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
-    const { leaseRenewal, isTransient } = traitsOf(service)
+    const { kind, leaseRenewal, isTransient } = traitsOf(service)
     if (isTransient) this.#revocation = new LeaseRevocation(cluster, service, driver, notify)
     this.#hasLeases = leaseRenewal === 'replica'
     this.#limit = commandLimitOf(cluster)
@@ -265,7 +265,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
     const warn = (message: string): void => cluster.context.log('warning', message)
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
-    if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
+    const isLocks = kind === 'coordination' && isTransient
+    if (machine.keepsAbsentOwners)
+      this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command), isLocks)
     this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
     if (machine.hasOwnLeases) this.memoryLeases = new MemoryLeases(cluster.nodeId, driver, voters)
     if (leaseRenewal === 'none') return

@@ -174,12 +174,13 @@ export function warnAboutHeartbeat(settings: Settings, timers: TotemTimers): voi
   )
 }
 
+const SLOW_NODES_WARNING =
+  'totem.remove_slow_nodes removes a node that pauses for 0.3 s. Do not use it with Pacemaker, DLM, sbd or Proxmox, ' +
+  'which would fence that host.'
+
 export function warnAboutSlowNodes(settings: Settings, timers: TotemTimers): void {
-  if (!timers.removesSlowNodes && !timers.removesUnheardNodes) return
-  const warning =
-    `totem.remove_slow_nodes removes a node that pauses for ${timers.removesSlowNodes ? 0.3 : 3.3} s. ` +
-    'Do not use it with Pacemaker, DLM, sbd or Proxmox, which would fence that host.'
-  settings.warn(warning, 'totem.remove_slow_nodes', { isForResourceManagers: true })
+  if (timers.removesSlowNodes)
+    settings.warn(SLOW_NODES_WARNING, 'totem.remove_slow_nodes', { isForResourceManagers: true })
 }
 
 /** Returns the netmtu. `isLocal` means that the ring uses loopback addresses, so all its nodes are on this host. */
@@ -310,7 +311,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
   settings.note('totem.fast_path', timers.usesFastPath ? 'yes' : 'no')
   settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
-  settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : timers.removesUnheardNodes ? 'auto' : 'no')
+  settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : 'no')
   u32('knet_pmtud_interval', settings.number('totem.knet_pmtud_interval'))
   u32('knet_mtu', settings.number('totem.knet_mtu'))
   u32('knet_compression_threshold', settings.number('totem.knet_compression_threshold'))

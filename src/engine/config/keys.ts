@@ -201,10 +201,16 @@ function whyRefused(text: string, isOldWord: boolean): string {
 /** Returns a warning if an unrecognized value is ignored in favour of the default. */
 export function ignoredWord(schema: KeySchema | undefined, path: string, text: string): string | undefined {
   const rule = schema?.words
-  if (rule?.check !== 'warned' || rule.words.includes(text)) return undefined
+  if (rule?.check !== 'warned' || rule.words.includes(text) || rule.embeddedWords?.includes(text)) return undefined
   const stray = strayText(text)
   const why = `only ${rule.words.slice(0, -1).join(', ')} and ${rule.words.at(-1)} are recognised${stray === undefined ? '' : ` (${stray})`}`
   return `${path}: "${text}" is ignored, because ${why}.`
+}
+
+/** Returns the reason why the daemon refuses this value of a map key, if only embedded nodes support it. */
+export function whyOnlyEmbedded(key: string, value: MapValue | undefined): string | undefined {
+  if (value?.type !== 'str' || !findStoredKey(key)?.words?.embeddedWords?.includes(value.value)) return undefined
+  return `${key}: "${value.value}" is only for embedded nodes, and only from their start`
 }
 
 function leftOut(schema: KeySchema): string {

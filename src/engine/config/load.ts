@@ -56,6 +56,8 @@ export interface LoadOptions {
    */
   readonly withoutWireAdvice?: boolean
   readonly wording?: Wording
+  /** Accepts the values that only embedded nodes support. */
+  readonly isEmbedded?: boolean
   /** Makes `live` the default of totem.name_lookup, as it is for embedded nodes. */
   readonly prefersLiveNames?: boolean
   /** Knet encrypts only if the file asks for it. For embedded nodes, whose `encryption` option decides instead. */

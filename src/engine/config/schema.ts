@@ -31,6 +31,8 @@ export interface WordRule {
   readonly oldWords?: readonly string[]
   /** Additional values that the parser accepts, and that select the default. */
   readonly ignoredWords?: readonly string[]
+  /** Additional values for embedded nodes. The daemon refuses them. */
+  readonly embeddedWords?: readonly string[]
   readonly check: WordCheck
   /** The C daemon's error message for an invalid value; empty if it silently uses the default. */
   readonly reason: string
@@ -197,7 +199,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.cancel_token_hold_on_retransmit', 'str', '2 3', '-|no|no', 'live', 'honour', '`yes` releases a held token when a retransmission is requested.', { words: YES_NO }),
   key('totem.remove_dead_daemons', 'str', 'project', 'auto', 'live', 'honour', 'When a node whose daemon has died is removed before the timeouts. `auto`: on a death notice from its host. `yes`: on ICMP port unreachable too. A firewall can imitate that, and the removed node may keep its quorum until its own timeouts, so fencing by watchdog has to wait longer. `no`: never. Not with `totem.wire` 1.4 or 2.4.', { words: { ...YES_NO, words: ['auto', 'yes', 'no'] } }),
   key('totem.remove_silent_hosts', 'str', 'project', 'no', 'live', 'honour', 'Whether a node whose host does not respond is removed within 1.5 s. That node may keep its old membership and quorum until its own timeouts, so fencing by watchdog has to wait longer. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
-  key('totem.remove_slow_nodes', 'str', 'project', 'no', 'live', 'honour', 'Whether a majority removes a node that stalls the ring for a fraction of a second. `auto`: only one that is silent for 3.3 s, and only if token plus consensus exceeds 4 s. All members must set the same value. The removed node may still be running. Do not use it with Pacemaker, DLM, sbd or Proxmox, which would fence a host for a short pause. Not with `totem.wire` 1.4 or 2.4.', { words: { ...YES_NO, words: ['auto', 'yes', 'no'] } }),
+  key('totem.remove_slow_nodes', 'str', 'project', 'no', 'live', 'honour', 'Whether a majority removes a node that stalls the ring for a fraction of a second. All members must set it. The removed node may still be running. Do not use it with Pacemaker, DLM, sbd or Proxmox, which would fence a host for a short pause. Not with `totem.wire` 1.4 or 2.4.', { words: { ...YES_NO, embeddedWords: ['auto'] } }),
   key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'honour', 'The number of threads that share the encryption of bulk data with the ring thread. At most one fewer than the CPU cores are started, and none without encryption. Nodes may use different values.', RO),
   key('totem.vsftype', 'str', '1', '(ykd for the SA Forum data services)', 'start', 'honour', 'With `ykd`, the SA Forum services and the availability manager serve only in the primary component, in a file without a nodelist, member list or quorum provider. With `none`, the SA Forum services on two nodes or without a list of nodes follow the quorum even if both sides of a partition have it, and the writes of one side are lost. Use the same value on all nodes.'),
   // --- totem: knet

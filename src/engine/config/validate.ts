@@ -18,13 +18,14 @@ import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from '.
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import { isLoopback, isLoopbackAddress, parseIp } from './ip.js'
-import { integer, schemaOf } from './keys.js'
+import { integer, schemaOf, whyOnlyEmbedded } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
 import { readLegacy } from './legacy.js'
 import { legacyFrameMtu, readLegacyWire, readSecurityOf } from './legacy-wire.js'
 import { type ConfiguredNetwork, finishLinks, linkKey } from './links.js'
 import type { LoadOptions } from './load.js'
 import { noteLogging } from './logging.js'
+import type { MapValue } from './map.js'
 import { readLiveNames } from './name-lookup.js'
 import { noteKeysWithoutEffect } from './no-effect.js'
 import { readNodelist } from './nodelist.js'
@@ -51,6 +52,13 @@ const LINK_MODE_MAX = 63
 const IPC_PREFIX_MAX = 64
 /** The next number means "no group" to chown. */
 const GID_MAX = 0xfffffffe
+
+function refuseEmbeddedValues(settings: Settings, written: ReadonlyMap<string, MapValue>): void {
+  for (const [key, value] of written) {
+    const reason = whyOnlyEmbedded(key, value)
+    if (reason !== undefined) settings.fail(key, PARSE_ERROR + reason, 'remove the key')
+  }
+}
 
 export function validate(
   settings: Settings,
@@ -86,6 +94,7 @@ export function validate(
   }
   const timers = deriveTimers(settings, network.nodesOnLinkZero)
   checkTimers(settings, timers)
+  if (!options.isEmbedded) refuseEmbeddedValues(settings, written)
   finishNodes()
   checkTransport(settings, network, requested)
   const crypto =

@@ -5,7 +5,7 @@
 import { earlier } from '../../base/deadlines.js'
 import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
-import { CPG_SAFETY_KEY, EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
+import { CPG_SAFETY_KEY, EXITED_NODES_KEY, TIMEOUTS_LEFT_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import { CPG_SLOTS_KEY } from '../../base/wire/cpg-slots-ipc.js'
 import { createJoin, MessageType, type WireGeneration } from '../../base/wire/generation.js'
 import type { QuorumView } from '../../base/wire/quorum-ipc.js'
@@ -35,6 +35,7 @@ import { Loopback } from './loopback.js'
 import { RingOutput } from './ring-output.js'
 import { ServicesMajority } from './services-majority.js'
 import { Survey } from './survey.js'
+import { TimeoutsLeft } from './timeouts-left.js'
 import { TotemLog } from './totem-log.js'
 import type { NodeMembership, NodeOptions } from './types.js'
 
@@ -91,6 +92,7 @@ export class ClusterNode {
     this.#admits = options.admits
     this.#wire = wire
     const exited = new ExitedNodes()
+    const timeouts = new TimeoutsLeft()
     const totemLog = new TotemLog(output.log, options.addressesOf)
     // Logs packets from other protocol versions. Only version 3 needs this: the 1.4 and 2.4 transports filter such
     // packets out.
@@ -116,6 +118,7 @@ export class ClusterNode {
               generations.unreadable(this.#now, this.#lastBuf, this.#lastOff, event.length, event.from)
             }
             exited.take(event)
+            timeouts.take(event, this.ring.stats.token_last_received)
             options.totemEvent?.(this.#now, event)
           },
           observer: options.observer,
@@ -214,6 +217,7 @@ export class ClusterNode {
     stats.defineUnlisted(CPG_SAFETY_KEY, () => ({ type: 'u8', value: 1 }))
     stats.defineUnlisted('stats.srp.forwarded_bytes', () => ({ type: 'u64', value: BigInt(this.ring.forwardedBytes) }))
     stats.defineUnlisted(EXITED_NODES_KEY, () => ({ type: 'str', value: exited.nodeIds.join(' ') }))
+    stats.defineUnlisted(TIMEOUTS_LEFT_KEY, () => ({ type: 'str', value: timeouts.text(now(), this.ring.roundMs) }))
     const { reporter, random } = options
     this.#survey = reporter && new Survey({ nodeId: config.nodeId, ring: this.ring, stats, reporter, now, random })
     if (readings !== undefined) {

@@ -551,6 +551,11 @@ export class SingleRing {
     return this.#samples.meanBacklog
   }
 
+  /** The token timeout plus the consensus timeout. */
+  get roundMs(): number {
+    return this.#timers.roundMs
+  }
+
   /** The bytes of bulk data that this node has sent along the ring. */
   get forwardedBytes(): number {
     return this.#ordering.forwarding.sentBytes

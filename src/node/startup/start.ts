@@ -546,6 +546,7 @@ export async function startConfiguration(
       environment: process.env,
       withoutWireAdvice: described,
       wording,
+      isEmbedded: true,
       prefersLiveNames: true,
       // A description never takes the key of this host's daemon by default.
       withoutDefaultEncryption:

@@ -25,6 +25,7 @@ describe("the daemon's command line in the process list", { skip: unless('bindin
       nodeId: 1,
       nodes: [{ nodeId: 1, address: '127.0.0.1' }],
       port: await freePort(),
+      removeSlowNodes: false,
     })
     const logging = `logging {\nto_syslog: no\nto_logfile: yes\nlogfile: ${folder}/log\n}\n`
     writeFileSync(file, `${ring}${logging}system {\nstate_dir: ${folder}\nsched_rr: no\n}\n`)

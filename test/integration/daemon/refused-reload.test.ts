@@ -16,6 +16,7 @@ describe('a configuration reload that cannot be applied', { skip: unless('bindin
     const causes: readonly (readonly [Lines, RegExp])[] = [
       [{ totem: 'join: soon' }, /Unable to reload config file: parser error: /],
       [{ totem: 'token_warning: 101' }, /Configuration is not valid: /],
+      [{ totem: 'remove_slow_nodes: auto' }, /Configuration is not valid: .*"auto" is only for embedded nodes/],
       [{ totem: 'crypto_hash: sha384' }, /Cannot use the new encryption settings: .* does not support sha384/],
       [{ link: 'knet_pong_count: 256' }, /Cannot use the new knet settings: .*knet_pong_count is 256/],
     ]
@@ -26,6 +27,8 @@ describe('a configuration reload that cannot be applied', { skip: unless('bindin
       assert.equal(code, 1)
       await daemon.until(cause, WAIT_MS)
     }
+    const set = await tool('corosync-cmapctl', '-s', 'totem.remove_slow_nodes', 'str', 'auto')
+    assert.match(`${set.code} ${set.output}`, /^1 .*"auto" is only for embedded nodes/)
     assert.equal(await settings(), before)
 
     assert.deepEqual(await reload({ totem: 'token: 4321' }), { code: 0, output: 'Reloading corosync.conf...\nDone\n' })

@@ -28,6 +28,11 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
       ['only the representative knows the setting', set('representative-confirms-setting', 'false')],
     ],
     'keeps its lock': [['a removal ends the ownership', set('auto-covers-removals', "'no'")]],
+    'loses its ephemeral entries': [
+      ['they stay for a lease', skip('silent-owner-follows-timeouts')],
+      ['they go at the removal', set('silent-owner-outlasts-removal', '0')],
+    ],
+    'among the waiters': [['a dead waiter gets the lock', skip('silent-waiter-goes-at-once')]],
     'has as long to stop': [['the lease runs to its end', set('minority-leaves-time-to-stop', 'false')]],
   }),
   ...caughtIn('unit/engine/totem/membership/connectivity', {

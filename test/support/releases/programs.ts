@@ -53,7 +53,8 @@ export class Programs {
     const sections = `system {\nstate_dir: ${this.#folder}\nsched_rr: no\nmove_to_root_cgroup: no\n}\nlogging {\nto_syslog: no\n}\n`
     const uid = process.getuid?.() ?? 0
     const access = uid === 0 ? '' : `uidgid {\nuid: ${uid}\n}\n`
-    writeFileSync(join(this.#folder, 'conf'), configurationText(node) + sections + access + moreSections)
+    const ring = configurationText({ removeSlowNodes: false, ...node })
+    writeFileSync(join(this.#folder, 'conf'), ring + sections + access + moreSections)
     await this.start(`corosync -f -c ${this.#folder}/conf -l ${this.#folder}/pid`, READY)
   }
 

@@ -3,6 +3,7 @@
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
+import { whyOnlyEmbedded } from '../../config/keys.js'
 import type { MapValue } from '../../config/map.js'
 import { PROGRAM_KEYS_MAX } from './limits.js'
 import type { LiveMap, MapListener, MapTracker } from './live-map.js'
@@ -51,6 +52,11 @@ export class ProgramLiveMap implements ProgramMap {
   set(key: string, value: MapValue | undefined): CsErrorCode {
     if (this.#map.isReadOnly(key)) return CsError.ACCESS
     if (value === undefined) return CsError.INVALID_PARAM
+    const refusal = whyOnlyEmbedded(key, value)
+    if (refusal !== undefined) {
+      this.#log('warning', 'CMAP', `Cannot set ${refusal}`)
+      return CsError.INVALID_PARAM
+    }
     if (this.#map.size >= PROGRAM_KEYS_MAX && !this.#map.has(key)) {
       this.#logFull(key)
       return CsError.NO_MEMORY

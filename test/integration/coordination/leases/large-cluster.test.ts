@@ -12,6 +12,9 @@ const TOKEN_MS = 2950
 const ROUND_MS = 2.2 * TOKEN_MS
 const LEASE_MS = ROUND_MS + SLACK_MS
 const THREE_NODES_MS = 3630
+/** An idle ring holds the token for up to this long, and the timeouts count from the last token. */
+const HOLD_MS = 600
+const QUORUM_TIMEOUT_MS = 10_000
 
 class FiveNodes extends Fixture {
   constructor(service: Setup['services'][number]) {
@@ -70,8 +73,64 @@ describe('a silent node of a large cluster', () => {
     })
   })
 
+  it('fails its calls as soon as without the removal', () => {
+    const fixture = new FiveNodes('maps')
+    const write = () => fixture.on(fixture.hosts[0], cluster => cluster.map('m').set('n', 1).then(String, String))
+    return fixture.play(async () => {
+      await write()
+      fixture.cut(1)
+      await fixture.sleep(ROUND_MS + QUORUM_TIMEOUT_MS + 500)
+      const calledAt = fixture.stage.now
+      assert.match(await write(), /NoQuorumError/)
+      assert.ok(fixture.stage.now - calledAt < 100, `${fixture.stage.now - calledAt} ms`)
+    })
+  })
+
   for (const isMixed of [false, true]) {
-    it(`has as long to stop before the next grant as without the removal${isMixed ? ', beside nodes that lack it' : ''}`, () => {
+    const beside = isMixed ? ', beside nodes that lack it' : ''
+
+    it(`loses its ephemeral entries when the timeouts end${beside}`, () => {
+      const fixture = new FiveNodes('maps')
+      // Only node 1 has the setting, and the timeouts remove node 2.
+      if (isMixed) fixture.mixReleases()
+      const read = () => fixture.on(fixture.hosts[0], cluster => cluster.map('m').get('n'))
+      return fixture.play(async () => {
+        for (const idleMs of [0, 5000]) {
+          await fixture.on(fixture.hosts[1], cluster => cluster.map('m').set('n', 1, { ephemeral: true }))
+          await fixture.sleep(idleMs)
+          const cutAt = fixture.stage.now
+          fixture.cut(2)
+          while ((await read()) !== undefined) await fixture.sleep(50)
+          const keptMs = fixture.stage.now - cutAt
+          assert.ok(keptMs > ROUND_MS - HOLD_MS && keptMs < ROUND_MS + (isMixed ? HOLD_MS : 100), `${keptMs} ms`)
+          fixture.cut()
+          await fixture.sleep(5000)
+        }
+      })
+    })
+
+    it(`loses its place among the waiters at its removal, and asks again${beside}`, () => {
+      const fixture = new FiveNodes('locks')
+      if (isMixed) fixture.mixReleases()
+      return fixture.play(async () => {
+        const { lock } = await fixture.lock(fixture.hosts[0])
+        const silent = fixture.lock(fixture.hosts[1])
+        await fixture.sleep(100)
+        const waiting = fixture.lock(fixture.hosts[2])
+        await fixture.sleep(100)
+        const cutAt = fixture.stage.now
+        fixture.cut(2)
+        await fixture.sleep(4000)
+        await fixture.on(fixture.hosts[0], () => lock.release())
+        const { grantedAt, lock: next } = await waiting
+        assert.ok(grantedAt - cutAt < (isMixed ? ROUND_MS + HOLD_MS : 4100), `${grantedAt - cutAt} ms`)
+        fixture.cut()
+        await fixture.on(fixture.hosts[2], () => next.release())
+        assert.equal((await silent).lock.isHeld, true)
+      })
+    })
+
+    it(`has as long to stop before the next grant as without the removal${beside}`, () => {
       const fixture = new FiveNodes('locks')
       if (isMixed) fixture.mixReleases()
       return fixture.play(async () => {

@@ -83,8 +83,11 @@ export class Lifetimes {
     const announcedAt = this.#announcedAt.get(client)
     if (announcedAt !== undefined) {
       if (await map.has(`${number}`)) return
+      const { setup } = this.#stage
+      // The timeouts count from the last token, which an idle ring holds for up to a fifth of the token timeout.
+      const leaseMs = setup.leaseMs - (setup.isRemovalAuto ? setup.tokenMs / 5 : 0)
       assert.ok(
-        client.mayHaveLost(announcedAt, this.#stage.setup),
+        client.mayHaveLost(announcedAt, { ...setup, leaseMs }),
         `${client.name} loses its ephemeral entry without a cause`,
       )
       this.#announcedAt.delete(client)

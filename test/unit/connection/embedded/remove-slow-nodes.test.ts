@@ -3,10 +3,16 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
+import { CsError } from '../../../../src/base/cs-errors.js'
 import { readRemovesSlowNodes } from '../../../../src/connection/core/ring-change-time.js'
+import { configurationText } from '../../../../src/connection/embedded/node-description.js'
+import { ConfigMap } from '../../../../src/engine/config/map.js'
+import { LiveMap } from '../../../../src/engine/services/cmap/live-map.js'
+import { ProgramLiveMap } from '../../../../src/engine/services/cmap/program-map.js'
 import { startNode } from '../../../../src/index.js'
 import { parseSettings } from '../../../../src/node/membership/settings.js'
 import { type TestDescription, testSetup } from '../../../../src/testing/test-node.js'
+import { loadText } from '../../../support/engine/config-host.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
 const CONFIG = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], removeSlowNodes: true }
@@ -37,6 +43,17 @@ describe('the option removeSlowNodes', () => {
       ...[{ remove_slow_nodes: 'no' }, { wire: '2.4' }].map(totem => ({ totem })),
     ])
       assert.equal(isOn(16, more as Partial<TestDescription>), false, JSON.stringify(more))
+  })
+
+  it('has the value auto only in an embedded node, and only from its start', () => {
+    const text = configurationText({ nodeId: 1, nodes: CONFIG.nodes })
+    const embedded = loadText(text, undefined, { isEmbedded: true })
+    assert.doesNotMatch(JSON.stringify(embedded.ok && embedded.configuration.warnings), /^false|remove_slow_nodes/)
+    const daemon = loadText(text)
+    assert.match(daemon.ok ? '' : daemon.problems[0]!.message, /remove_slow_nodes: "auto" is only for embedded nodes/)
+    const map = new ProgramLiveMap(new LiveMap(new ConfigMap()))
+    const set = (value: string) => map.set('totem.remove_slow_nodes', { type: 'str', value })
+    assert.deepEqual([set('yes'), set('auto')], [CsError.OK, CsError.INVALID_PARAM])
   })
 
   it('passes no default to a joining node, which may be of the previous release', () => {
