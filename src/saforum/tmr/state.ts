@@ -16,6 +16,9 @@ export interface Expiration {
 }
 
 interface Timer {
+  readonly id: bigint
+  /** Its position in the heap. */
+  place: number
   plan: TimerPlan
   /** The time of the next expiration; Infinity for a one-shot timer that has expired. */
   next: number
@@ -25,9 +28,14 @@ interface Timer {
 
 export class ProgramTimers {
   readonly #timers = new Map<bigint, Timer>()
+  /** A binary min-heap of all timers, by their next expiration and then by id. */
+  readonly #heap: Timer[] = []
 
   start(id: bigint, plan: TimerPlan): void {
-    this.#timers.set(id, { plan, next: plan.at, count: 0, skips: 0 })
+    const timer = { id, place: this.#heap.length, plan, next: plan.at, count: 0, skips: 0 }
+    this.#timers.set(id, timer)
+    this.#heap.push(timer)
+    this.#sift(timer)
   }
 
   plan(id: bigint): TimerPlan | undefined {
@@ -40,10 +48,17 @@ export class ProgramTimers {
     if (timer === undefined) return
     timer.plan = plan
     timer.next = plan.at
+    this.#sift(timer)
   }
 
   /** Removes a timer, even one that has expired. Returns false if there is no such timer. */
   cancel(id: bigint): boolean {
+    const timer = this.#timers.get(id)
+    if (timer === undefined) return false
+    const last = this.#heap.at(-1)!
+    this.#swap(timer, last)
+    this.#heap.pop()
+    if (last !== timer) this.#sift(last)
     return this.#timers.delete(id)
   }
 
@@ -63,25 +78,54 @@ export class ProgramTimers {
 
   /** The time at which to call `expire` next; Infinity for never. */
   get nextDeadline(): number {
-    let next = Number.POSITIVE_INFINITY
-    for (const timer of this.#timers.values()) next = Math.min(next, timer.next)
-    return next
+    return this.#heap[0]?.next ?? Number.POSITIVE_INFINITY
   }
 
   /** Returns the expirations to report, at most one per timer, in time order. */
   expire(now: number): readonly Expiration[] {
-    const expired: (Expiration & { readonly at: number })[] = []
-    for (const [id, timer] of this.#timers) {
-      const at = timer.next
-      if (at > now) continue
-      const { period } = timer.plan
-      const times = period === 0 ? 1 : 1 + Math.floor((now - at) / period)
+    const expired: Expiration[] = []
+    const periodic: (readonly [timer: Timer, next: number])[] = []
+    while (this.nextDeadline <= now) {
+      const timer = this.#heap[0]!
+      const { id, next: at, plan } = timer
+      const times = plan.period === 0 ? 1 : 1 + Math.floor((now - at) / plan.period)
       timer.count += times
-      timer.next = period === 0 ? Number.POSITIVE_INFINITY : at + times * period
+      timer.next = Number.POSITIVE_INFINITY
+      this.#sift(timer)
+      if (plan.period > 0) periodic.push([timer, at + times * plan.period])
       const skipped = Math.min(timer.skips, times)
       timer.skips -= skipped
-      if (skipped < times) expired.push({ id, count: timer.count, at })
+      if (skipped < times) expired.push({ id, count: timer.count })
     }
-    return expired.sort((a, b) => a.at - b.at).map(({ id, count }) => ({ id, count }))
+    // Not in the loop: after rounding, the next expiration of a very short period may not be later than `now`.
+    for (const [timer, next] of periodic) {
+      timer.next = next
+      this.#sift(timer)
+    }
+    return expired
   }
+
+  /** Restores the order of the heap after the time or the position of this timer has changed. */
+  #sift(timer: Timer): void {
+    for (;;) {
+      const parent = timer.place > 0 ? this.#heap[(timer.place - 1) >> 1] : undefined
+      const [left, right] = [this.#heap[2 * timer.place + 1], this.#heap[2 * timer.place + 2]]
+      const child = right !== undefined && isBefore(right, left!) ? right : left
+      if (parent !== undefined && isBefore(timer, parent)) this.#swap(timer, parent)
+      else if (child !== undefined && isBefore(child, timer)) this.#swap(timer, child)
+      else return
+    }
+  }
+
+  #swap(a: Timer, b: Timer): void {
+    const { place } = a
+    a.place = b.place
+    b.place = place
+    this.#heap[a.place] = a
+    this.#heap[b.place] = b
+  }
+}
+
+function isBefore(a: Timer, b: Timer): boolean {
+  return a.next < b.next || (a.next === b.next && a.id < b.id)
 }

@@ -36,4 +36,27 @@ describe('an SA Forum timer', () => {
       [2n, 1n],
     )
   })
+
+  it('keeps its place among many that are started, rescheduled and cancelled', () => {
+    const timers = new ProgramTimers()
+    const times = new Map<bigint, number>()
+    for (let i = 0; i < 3000; i++) {
+      const [id, at] = [BigInt((i * i) % 701), (i * 7919) % 307]
+      if (!times.has(id)) timers.start(id, { at, period: 0 })
+      else timers.reschedule(id, { at, period: 0 })
+      times.set(id, at)
+      if (i % 5 === 0) assert.ok(timers.cancel(id) && times.delete(id))
+      assert.equal(timers.nextDeadline, Math.min(...times.values()))
+    }
+    assert.deepEqual(
+      [...timers.expire(150), ...timers.expire(307)].map(({ id }) => id),
+      [...times].sort(([a, first], [b, second]) => first - second || Number(a - b)).map(([id]) => id),
+    )
+  })
+
+  it('is reported once per call, even if its period is below the resolution of the clock', () => {
+    const timers = new ProgramTimers()
+    timers.start(1n, { at: 2 ** 40, period: 1e-6 })
+    assert.deepEqual(timers.expire(2 ** 40), [{ id: 1n, count: 1 }])
+  })
 })
