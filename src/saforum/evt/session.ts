@@ -14,11 +14,12 @@ import {
   SA_TIME_UNKNOWN,
 } from '../common/ais.js'
 import { Handles, type SaCallback, SaError, SaSession } from '../common/session.js'
-import { filtersMatch, type SaEvtEventFilterT } from './filters.js'
+import type { SaEvtEventFilterT } from './filters.js'
 import type { UnreadEventLimits } from './limits.js'
 import { type EventContent, FRESH_EVENT, type OpenedChannel, type ServiceEvent } from './messages.js'
 import { DeliveryQueue } from './queue.js'
 import type { EvtChannelUser, EvtState } from './replica.js'
+import { SubscriptionIndex } from './subscription-index.js'
 import {
   SA_EVT_CHANNEL_CREATE,
   SA_EVT_CHANNEL_PUBLISHER,
@@ -66,6 +67,8 @@ export class EvtSession extends SaSession {
   readonly state: EvtState
   readonly callbacks: SaEvtCallbacksT
   readonly #channels = new Set<EvtChannel>()
+  /** The channels whose retained events may still be undelivered, for example because the queue was full. */
+  readonly unscanned = new Map<EvtChannel, Iterator<ServiceEvent, void>>()
   /** The subscription ids in use, each with its channel: an id must be unique across all handles of a channel. */
   readonly subscriptionIds = new Set<string>()
   readonly #queue: DeliveryQueue<Delivery>
@@ -117,7 +120,7 @@ export class EvtSession extends SaSession {
       channel.release()
       this.#channels.delete(channel)
     }
-    this.#review(delivery => (channels.includes(delivery.channel) ? undefined : delivery))
+    this.#review(delivery => (this.#channels.has(delivery.channel) ? delivery : undefined))
     if (channels.length > 0) await this.state.close(channels.map(({ number }) => number))
   }
 
@@ -166,7 +169,7 @@ export class EvtSession extends SaSession {
     this.#scheduled.shift()
     const { channel, subscriptionId, id, content } = this.#queue.take()!
     // Catch up only when the queue has drained, because a dropped event restarts the scan.
-    if (this.#queue.length <= this.#retainedMax / 2) for (const each of this.#channels) each.catchUp()
+    if (this.#queue.length <= this.#retainedMax / 2) for (const each of this.unscanned.keys()) each.catchUp()
     const { saEvtEventDeliverCallback: delivered } = this.callbacks
     delivered?.(subscriptionId, channel.addEvent({ channel, id, content }), content.data.length)
   }
@@ -180,12 +183,11 @@ export class EvtChannel implements EvtChannelUser {
   readonly name: string
   /** The filters of each subscription, oldest subscription first. */
   readonly subscriptions = new Map<number, readonly SaEvtEventFilterT[]>()
+  readonly #index = new SubscriptionIndex()
   readonly #flags: SaEvtChannelOpenFlagsT
   readonly #events = new Set<bigint>()
   /** The ids of the retained events that this handle has already received. */
   readonly #seen = new Set<bigint>()
-  /** The retained events that may still be undelivered, for example because the queue was full. */
-  #unscanned: Iterator<ServiceEvent, void> | undefined
   #nextScan: NodeJS.Immediate | undefined
   #isLost = false
 
@@ -216,6 +218,7 @@ export class EvtChannel implements EvtChannelUser {
   /** Invalidates the channel handle and all its event handles. */
   release(): void {
     EVT_CHANNELS.delete(this.handle)
+    this.session.unscanned.delete(this)
     for (const handle of this.#events) EVT_EVENTS.delete(handle)
     for (const id of this.subscriptions.keys()) this.#removeSubscription(id)
   }
@@ -256,18 +259,21 @@ export class EvtChannel implements EvtChannelUser {
     session.subscriptionIds.add(this.#nameOf(id))
     session.client?.handles.add(bytes)
     this.subscriptions.set(id, filters)
-    this.#unscanned = this.session.state.retained(this.channel)
+    this.#index.add(id, filters)
+    this.#restartScan()
     this.catchUp()
   }
 
   /** Queues the retained events that this handle has not received, while there is room. */
   catchUp(): void {
-    const { state } = this.session
-    if (this.#nextScan !== undefined || this.#isLost || this.subscriptions.size === 0) return
+    const { state, unscanned } = this.session
+    if (this.#isLost || this.subscriptions.size === 0) unscanned.delete(this)
+    if (this.#nextScan !== undefined) return
     for (let skipped = 0; skipped < SKIPPED_EVENTS_MAX; ) {
-      if (this.#unscanned === undefined || !this.session.hasRoomForRetained) return
-      const { value: event, done } = this.#unscanned.next()
-      if (done) this.#unscanned = undefined
+      const events = unscanned.get(this)
+      if (events === undefined || !this.session.hasRoomForRetained) return
+      const { value: event, done } = events.next()
+      if (done) unscanned.delete(this)
       else if (this.#seen.has(event.id) || this.subscriptionFor(event) === undefined || !state.isCurrent(event))
         skipped++
       else this.published(event)
@@ -296,7 +302,9 @@ export class EvtChannel implements EvtChannelUser {
 
   #removeSubscription(id: number): void {
     this.session.subscriptionIds.delete(this.#nameOf(id))
-    this.session.client?.handles.remove(filterBytesOf(this.subscriptions.get(id)!))
+    const filters = this.subscriptions.get(id)!
+    this.session.client?.handles.remove(filterBytesOf(filters))
+    this.#index.delete(id, filters)
     this.subscriptions.delete(id)
   }
 
@@ -305,8 +313,7 @@ export class EvtChannel implements EvtChannelUser {
   }
 
   subscriptionFor({ patterns }: EventContent): number | undefined {
-    for (const [id, filters] of this.subscriptions) if (filtersMatch(filters, patterns)) return id
-    return undefined
+    return this.#index.find(patterns)
   }
 
   published(event: ServiceEvent): void {
@@ -329,7 +336,11 @@ export class EvtChannel implements EvtChannelUser {
   /** Marks an event as dropped, so that it is delivered later if it is still retained. */
   notDelivered(id: bigint): void {
     this.#seen.delete(id)
-    this.#unscanned = this.session.state.retained(this.channel)
+    this.#restartScan()
+  }
+
+  #restartScan(): void {
+    this.session.unscanned.set(this, this.session.state.retained(this.channel))
   }
 
   ended(): void {
