@@ -179,7 +179,7 @@ export class EvsConnection {
   }
 
   get groupCount(): number {
-    return this.#groups.keys.length
+    return this.#groups.size
   }
 
   join(keys: readonly string[]): void {

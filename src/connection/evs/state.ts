@@ -103,6 +103,10 @@ export function decodeEvsMessage(bytes: Uint8Array): EvsMessage | undefined {
 export class JoinedGroups {
   readonly #joins = new Map<string, number>()
 
+  get size(): number {
+    return this.#joins.size
+  }
+
   /** The keys of the joined groups, without duplicates. */
   get keys(): readonly string[] {
     return [...this.#joins.keys()]
