@@ -36,7 +36,7 @@ struct session {
 	_Atomic bool is_finalized;
 	/* Until when its locks are valid, or 0. */
 	int64_t lease_end_ms;
-	/* The number of its locks in fencing.c. */
+	/* The number of its entries in fencing.c. */
 	size_t locks;
 	/* The availability manager has made its component active at some time. */
 	_Atomic bool was_active;

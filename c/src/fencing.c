@@ -15,12 +15,13 @@
 /* The same in AMF B.01.01 and A.01.01. */
 #define HA_ACTIVE 1
 
-/* A lock that was granted, and is neither released nor regained. */
+/* A session's locks of one resource and mode that were granted, and are neither released nor regained. */
 struct lock {
 	struct lock *next;
 	struct session *session;
 	bool is_exclusive;
-	bool is_lost;
+	size_t held;
+	bool has_lost;
 	SaNameT resource;
 };
 
@@ -68,40 +69,53 @@ static bool has_resource(const struct lock *lock, const SaNameT *resource)
 	       memcmp(lock->resource.value, resource->value, resource->length) == 0;
 }
 
+static struct lock **find(const struct lock *wanted)
+{
+	struct lock **link = bucket_of(&wanted->resource);
+
+	while (*link != NULL && ((*link)->session != wanted->session || (*link)->is_exclusive != wanted->is_exclusive ||
+				 !has_resource(*link, &wanted->resource)))
+		link = &(*link)->next;
+	return link;
+}
+
 static void add(const struct lock *granted)
 {
 	struct lock **link = bucket_of(&granted->resource);
 
 	while (*link != NULL) {
 		struct lock *lock = *link;
+		bool is_regained = has_resource(lock, &granted->resource) &&
+				   lock->is_exclusive <= granted->is_exclusive;
 
-		if (has_resource(lock, &granted->resource) && lock->is_exclusive <= granted->is_exclusive &&
-		    (lock->is_lost || lock->session->connection != granted->session->connection))
+		if (is_regained)
+			lock->has_lost = false;
+		if (is_regained && (lock->held == 0 || lock->session->connection != granted->session->connection))
 			drop(link);
 		else
 			link = &lock->next;
 	}
-	/* Without memory, the lock counts until its session is finalized. */
-	granted->session->locks++;
-	*link = malloc(sizeof(**link));
-	if (*link != NULL)
+	link = find(granted);
+	if (*link == NULL) {
+		/* Without memory, the lock counts until its session is finalized. */
+		granted->session->locks++;
+		*link = malloc(sizeof(**link));
+		if (*link == NULL)
+			return;
 		**link = *granted;
+	}
+	(*link)->held++;
 }
 
 static void end(const struct lock *ended, bool is_lost)
 {
-	for (struct lock **link = bucket_of(&ended->resource); *link != NULL; link = &(*link)->next) {
-		struct lock *lock = *link;
+	struct lock **link = find(ended), *lock = *link;
 
-		if (lock->session != ended->session || lock->is_lost || lock->is_exclusive != ended->is_exclusive ||
-		    !has_resource(lock, &ended->resource))
-			continue;
-		if (is_lost)
-			lock->is_lost = true;
-		else
-			drop(link);
+	if (lock == NULL || lock->held == 0)
 		return;
-	}
+	lock->has_lost |= is_lost;
+	if (--lock->held == 0 && !lock->has_lost)
+		drop(link);
 }
 
 void fencing_record(struct session *session, const struct value *event)
