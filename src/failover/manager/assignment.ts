@@ -18,6 +18,23 @@ export interface PlannedAssignment extends InstanceAssignment {
   readonly parts: readonly PartAssignment[]
 }
 
+const BY_INSTANCE = new WeakMap<readonly InstanceAssignment[], Map<string, InstanceAssignment[]>>()
+
+/** The assignments of one instance, in the order of the plan. A plan never changes, so it is indexed once. */
+export function assignmentsOf<Assignment extends InstanceAssignment>(
+  plan: readonly Assignment[] | undefined,
+  instance: string,
+): readonly Assignment[] {
+  if (plan === undefined) return []
+  let index = BY_INSTANCE.get(plan)
+  if (index === undefined) {
+    index = new Map()
+    for (const each of plan) index.set(each.instance, [...(index.get(each.instance) ?? []), each])
+    BY_INSTANCE.set(plan, index)
+  }
+  return (index.get(instance) ?? []) as Assignment[]
+}
+
 /**
  * `instances`: in priority order. `inService`: unit names. `current`: may include units that are no longer in service.
  */
@@ -49,7 +66,7 @@ class Plan {
     this.group = group
     this.instances = instances
     this.loads = inRankOrder(group.units.filter(({ name }) => inService.has(name))).map(unit => new UnitLoad(unit))
-    this.#current = current.filter(({ unit }) => inService.has(unit))
+    this.#current = current
   }
 
   /** True if the unit currently has an assignment in that role. */
@@ -59,8 +76,8 @@ class Plan {
 
   /** The units that currently have the instance in that role, ordered by standby rank. */
   holders({ name }: ServiceInstance, role: HaRole): readonly UnitLoad[] {
-    return this.#current
-      .filter(each => each.instance === name && each.role === role)
+    return assignmentsOf(this.#current, name)
+      .filter(each => each.role === role)
       .sort((a, b) => a.standbyRank - b.standbyRank)
       .flatMap(({ unit }) => this.loads.find(load => load.unit.name === unit) ?? [])
   }
@@ -83,7 +100,7 @@ class Plan {
   get result(): readonly PlannedAssignment[] {
     return this.instances.flatMap(instance => {
       const { name } = instance
-      const holders = (role: HaRole) => this.loads.filter(load => load[role].includes(instance))
+      const holders = (role: HaRole) => this.loads.filter(load => load.roleOf(instance) === role)
       const before = this.holders(instance, 'standby')
       const placeOf = (load: UnitLoad) => (before.includes(load) ? before.indexOf(load) : before.length)
       const standbys = holders('standby').sort((a, b) => placeOf(a) - placeOf(b))

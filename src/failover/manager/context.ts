@@ -2,6 +2,7 @@
 // why an order is issued.
 
 import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
+import { assignmentsOf } from './assignment.js'
 import { Level5Copies } from './copies/level-5.js'
 import { Observations } from './copies/observations.js'
 import type { CopyRecords } from './copies/records.js'
@@ -177,8 +178,8 @@ export class ManagerContext {
 
   isPlannedActive(instanceDn: string, unitDn: string): boolean {
     const { instance, groupDn } = this.catalog.instances.get(instanceDn)!
-    return (this.state.plans.get(groupDn) ?? []).some(
-      each => each.role === 'active' && each.instance === instance.name && unitDn === `safSu=${each.unit},${groupDn}`,
+    return assignmentsOf(this.state.plans.get(groupDn), instance.name).some(
+      each => each.role === 'active' && unitDn === `safSu=${each.unit},${groupDn}`,
     )
   }
 

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../engine/config/amf/model.js'
-import { type InstanceAssignment, type PlannedAssignment, planAssignments } from './assignment.js'
+import { assignmentsOf, type InstanceAssignment, type PlannedAssignment, planAssignments } from './assignment.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit, lostRival } from './fencing.js'
@@ -122,8 +122,8 @@ export class Handover {
   #isPlanned(dn: string, instances: readonly CatalogInstance[], plan: readonly PlannedAssignment[]): boolean {
     const { instance, groupDn } = this.#context.catalog.instances.get(dn)!
     const isOfGroup = instances[0]?.groupDn === groupDn
-    const known = isOfGroup ? plan : (this.#context.state.plans.get(groupDn) ?? [])
-    return known.some(({ instance: name, role }) => name === instance.name && role === 'active')
+    const known = isOfGroup ? plan : this.#context.state.plans.get(groupDn)
+    return assignmentsOf(known, instance.name).some(({ role }) => role === 'active')
   }
 
   #isInService(unit: CatalogUnit): boolean {
@@ -179,8 +179,8 @@ export class Handover {
     isWaiting: boolean,
   ): readonly (readonly [PartState, HaState])[] {
     const planned = new Map<string, HaState>()
-    for (const { unit, role, parts: wanted, instance: name } of this.#context.state.plans.get(group.dn) ?? []) {
-      if (isWaiting || name !== instance.name) continue
+    const plan = isWaiting ? undefined : this.#context.state.plans.get(group.dn)
+    for (const { unit, role, parts: wanted } of assignmentsOf(plan, instance.name)) {
       const unitDn = `safSu=${unit},${group.dn}`
       for (const { component, part } of wanted) {
         const key = partKey({ unit: unitDn, instance: dn, part })

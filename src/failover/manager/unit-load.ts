@@ -21,7 +21,7 @@ interface ComponentLoad {
 export class UnitLoad {
   readonly unit: ServiceUnit
   readonly #components: readonly ComponentLoad[]
-  readonly #parts = new Map<string, readonly PartAssignment[]>()
+  readonly #assigned = new Map<string, { readonly role: HaRole; readonly parts: readonly PartAssignment[] }>()
   readonly active: ServiceInstance[] = []
   readonly standby: ServiceInstance[] = []
 
@@ -34,18 +34,18 @@ export class UnitLoad {
     return this.active.length + this.standby.length
   }
 
-  has({ name }: ServiceInstance): boolean {
-    return this.#parts.has(name)
+  roleOf({ name }: ServiceInstance): HaRole | undefined {
+    return this.#assigned.get(name)?.role
   }
 
   /** Which component has which part of an instance that is assigned to this unit. */
   partsOf({ name }: ServiceInstance): readonly PartAssignment[] {
-    return this.#parts.get(name) ?? []
+    return this.#assigned.get(name)?.parts ?? []
   }
 
   /** Assigns the instance to the unit. Returns false, and changes nothing, if a part fits no component. */
   add(instance: ServiceInstance, role: HaRole): boolean {
-    if (this.has(instance)) return false
+    if (this.#assigned.has(instance.name)) return false
     const taken: { readonly load: ComponentLoad; readonly part: string }[] = []
     for (const { name, type } of instance.parts) {
       const load = this.#components.find(each => each.component.types.includes(type) && hasRoom(each, role))
@@ -56,10 +56,8 @@ export class UnitLoad {
       load[role]++
       taken.push({ load, part: name })
     }
-    this.#parts.set(
-      instance.name,
-      taken.map(({ load, part }) => ({ component: load.component.name, part })),
-    )
+    const parts = taken.map(({ load, part }) => ({ component: load.component.name, part }))
+    this.#assigned.set(instance.name, { role, parts })
     this[role].push(instance)
     return true
   }

@@ -133,7 +133,7 @@ export class ComponentRequests {
     for (const component of this.#readiness.keys()) this.#sendReadiness(component)
     for (const [program, works] of this.#tracked) {
       for (const [work, known] of works) {
-        const members = protectionGroupOf(this.#environment.manager.state!, work) ?? []
+        const members = protectionGroupOf(AmfManager.contextOf(this.#environment.manager)!, work) ?? []
         const now = JSON.stringify(members)
         if (now === known) continue
         works.set(work, now)
@@ -323,7 +323,7 @@ export class ComponentRequests {
   }
 
   #membersOf(work: string): readonly ProtectionMember[] {
-    const members = protectionGroupOf(this.#environment.manager.state!, work)
+    const members = protectionGroupOf(AmfManager.contextOf(this.#environment.manager)!, work)
     if (members === undefined) throw refusal(CsError.NOT_EXIST, `there is no component service instance '${work}'`)
     return members
   }

@@ -3,6 +3,7 @@
 
 import { markDigestOf } from '../../../coordination/fencing/process-roles.js'
 import type { ActiveRole } from '../../../coordination/fencing/role-marks.js'
+import type { ManagerContext } from '../../manager/context.js'
 import type { AmfState, PartState } from '../../manager/state.js'
 import type { ActiveTransition, ProtectionMember } from './component-frames.js'
 
@@ -11,24 +12,17 @@ export function workNameOf({ instance, part }: Pick<PartState, 'instance' | 'par
 }
 
 /** Returns the components assigned to a component service instance, or undefined if it is not configured. */
-export function protectionGroupOf(state: AmfState, work: string): readonly ProtectionMember[] | undefined {
-  if (!isConfigured(state, work)) return undefined
-  return [...state.parts.values()].flatMap(part => {
+export function protectionGroupOf(context: ManagerContext, work: string): readonly ProtectionMember[] | undefined {
+  const { catalog, state } = context
+  const instance = work.slice(work.lastIndexOf(',safSi=') + 1)
+  const configured = catalog.instances.get(instance)?.instance.parts ?? []
+  if (!configured.some(({ name }) => workNameOf({ instance, part: name }) === work)) return undefined
+  return context.partsOf({ instance }).flatMap(part => {
     if (workNameOf(part) !== work || part.state === 'none') return []
     const isQuiescing = part.state === 'active' && part.order?.to === 'quiesced' && part.order.isGraceful
     const standbyRank = part.state === 'standby' ? standbyRankOf(state, part) : 0
     return [{ component: part.component, state: isQuiescing ? 'quiescing' : part.state, standbyRank }]
   })
-}
-
-function isConfigured({ model }: AmfState, work: string): boolean {
-  return model.applications.some(application =>
-    application.instances.some(({ name, parts }) =>
-      parts.some(
-        part => workNameOf({ part: part.name, instance: `safSi=${name},safApp=${application.name}` }) === work,
-      ),
-    ),
-  )
 }
 
 /** The standby rank: 1 for the first standby to take over, including during the takeover. */
