@@ -62,7 +62,7 @@ describe('a cluster of corosync-node with unused services', { skip: unless('loop
     for (const id of IDS) {
       assert.doesNotMatch(await stop(id), /may still lack its state/)
       rmSync(join(site.home, `d${id}`), { recursive: true })
-      await start(id).until(/Membership explained: .* joined/)
+      await start(id).until(/Serving the status page/)
     }
     assert.doesNotMatch(await tool('--ready'), /warning/)
     assert.equal(await tool('get shop mode'), 'on\n')
