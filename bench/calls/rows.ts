@@ -5,7 +5,7 @@ import { figureText } from '../isolated-calls.js'
 import { figureTable } from '../page.js'
 import { median, processorSeconds } from '../readings.js'
 
-/** What a turn has done. `ms` and `cpuMs` are its totals, if another process or only a part of the turn counts. */
+/** The work of a turn. `ms` and `cpuMs` are its totals, if another process or only a part of the turn counts. */
 export interface Work {
   readonly operations: number
   readonly ms?: number
