@@ -256,6 +256,13 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['libcpg'],
   },
   {
+    name: 'sa-growth',
+    what: 'the calls of every SA Forum service from C, with many items and with a tenth of them',
+    program: 'sa-growth',
+    quick: ['--divide', '100'],
+    places: ['sa-growth'],
+  },
+  {
     name: 'evsbench',
     what: 'large EVS messages from C, with standard and jumbo frames, beside corosync 1.4.10',
     program: 'evsbench',
