@@ -135,7 +135,8 @@ async function measureExpiry(rows: Rows, ours: Ours, etcd: Etcd, keys: number): 
       run: () => once(expired),
     }
   }
-  const watch = async (): Promise<void> => void arrivals.count(await ours.client(1).map(map).watch('', { entries: false }))
+  const watch = async (): Promise<void> =>
+    void arrivals.count(await ours.client(1).map(map).watch('', { entries: false }))
   const watchEtcd = async (): Promise<void> =>
     (await etcd.client(1).watch().prefix(`${map}/`).create()).on('delete', arrivals.add)
   await rows.measure('all expire at once', `${keys} keys`, [side(0, watch), side(1, watchEtcd)], ONCE)
