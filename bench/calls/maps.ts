@@ -137,9 +137,15 @@ async function measureExpiry(rows: Rows, ours: Ours, etcd: Etcd, keys: number): 
   }
   const watch = async (): Promise<void> =>
     void arrivals.count(await ours.client(1).map(map).watch('', { entries: false }))
-  const watchEtcd = async (): Promise<void> =>
-    (await etcd.client(1).watch().prefix(`${map}/`).create()).on('delete', arrivals.add)
+  let cancel = async (): Promise<void> => {}
+  const watchEtcd = async (): Promise<void> => {
+    const watcher = await etcd.client(1).watch().prefix(`${map}/`).create()
+    watcher.on('delete', arrivals.add)
+    cancel = () => watcher.cancel()
+  }
   await rows.measure('all expire at once', `${keys} keys`, [side(0, watch), side(1, watchEtcd)], ONCE)
+  // It would reconnect for ever, even after its client has closed.
+  await cancel()
 }
 
 export async function measureMaps(rows: Rows, site: Site): Promise<void> {
