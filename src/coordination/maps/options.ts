@@ -143,7 +143,7 @@ const DELETE_CHECKS = { key: unchecked, delete: unchecked }
 /** An empty prefix usually comes from an unset variable, and would delete every entry. */
 export function checkClearedPrefix(name: string, value: unknown): void {
   if (value === undefined || value === null || value === '')
-    throw wrongArgument(name, 'text that is not empty; to delete all entries, clear the map without it', value)
+    throw wrongArgument(name, 'text that is not empty (omit it to delete all entries)', value)
   checkName(name, value)
 }
 

@@ -58,7 +58,7 @@ export class RevisionUnavailableError extends ClusterError {
     super(
       CsError.NOT_EXIST,
       `the changes of the map '${map}' after revision ${revision} are not available: the revision is older than the ` +
-        'history, or belongs to a state that was replaced; watch without afterRevision and with the current entries',
+        'history, or belongs to a state that was replaced; start a new watch that reads the current entries',
     )
     this.revision = revision
   }

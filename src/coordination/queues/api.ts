@@ -9,6 +9,7 @@ import {
   signalIn,
   trailingSignal,
 } from '../../connection/core/validation/call-options.js'
+import { STRICT } from '../../connection/core/validation/ignored-input.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
 import { checkSurplusArguments } from '../../connection/core/validation/surplus-arguments.js'
 import type { ValueFormat } from '../../connection/core/validation/values.js'
@@ -181,13 +182,8 @@ export class JobQueue<Value> {
   /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(): Promise<void> {
-    const signal = trailingSignal(
-      'queue.clear',
-      arguments,
-      [],
-      this.#jobs.context,
-      'It deletes all waiting and delayed jobs.',
-    )
+    // A filter that is ignored would delete all jobs, so `strict: false` does not apply.
+    const signal = trailingSignal('queue.clear', arguments, [], STRICT, 'It deletes all waiting and delayed jobs.')
     await this.#jobs.access.write('queue.clear', { queue: this.name }, { signal })
   }
 

@@ -56,6 +56,13 @@ describe('a call to a map method', () => {
     ]) {
       await assert.rejects(Reflect.apply(map.clear, map, given), TypeError)
     }
+    await assert.rejects(
+      cluster
+        .node(1)
+        .queue('jobs')
+        .clear({ prefix: 'a' } as never),
+      /deletes all waiting/,
+    )
     await map.clear(Object.create({ prefix: 'a' }))
     assert.equal(await map.size(), 1)
     await map.clear({ signal: undefined })
