@@ -75,16 +75,26 @@ describe('the bundled entry points of the npm package', () => {
       await assert.doesNotReject(import(`${DIST}exports/${file}`), file)
   })
 
-  it('share each module with the command-line programs, except the guards, and export no mutable variable', () => {
-    const maps = readdirSync(new URL('exports', DIST)).filter(name => name.endsWith('.map.gz') && !GUARD.test(name))
-    const modules: string[] = maps
-      .flatMap(name => JSON.parse(gunzipSync(readFileSync(new URL(`exports/${name}`, DIST))).toString()).sources)
-      .map(path => path.replace('../../', ''))
+  it('share each module with the programs that have no bundle of their own, and export no mutable variable', () => {
+    const reachable = (entries: readonly string[]) => {
+      const chunks = new Set(entries)
+      for (const chunk of chunks)
+        for (const [, name] of read(`exports/${chunk}`).matchAll(/require\("\.\/(.+?)"\)/g)) chunks.add(name!)
+      return chunks
+    }
+    const separate = reachable(CHUNKS.filter(name => name.endsWith('-program.cjs')))
+    const shared = reachable(CHUNKS.filter(name => !separate.has(name)))
+    const maps = readdirSync(new URL('exports', DIST)).filter(name => name.endsWith('.map.gz'))
+    const modulesOf = (names: readonly string[]): string[] =>
+      names
+        .flatMap(name => JSON.parse(gunzipSync(readFileSync(new URL(`exports/${name}`, DIST))).toString()).sources)
+        .map(path => path.replace('../../', ''))
+    const modules = modulesOf(maps.filter(name => shared.has(name.replace('.map.gz', ''))))
     assert.ok(modules.includes('src/cli/standalone.ts'))
     assert.deepEqual(modules, [...new Set(modules)])
     // Other chunks would keep its first value.
     assert.deepEqual(
-      modules.filter(path => /^export (let|var) /m.test(read(`../${path}`))),
+      modulesOf(maps.filter(name => !GUARD.test(name))).filter(path => /^export (let|var) /m.test(read(`../${path}`))),
       [],
     )
   })

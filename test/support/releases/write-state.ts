@@ -92,11 +92,12 @@ export async function writeState(release: Release, folder: string, version: Rele
     if (client) sessions.push(await writeSessionContent(client, 'late session'))
     const isInMaintenance = version !== '0.1.0'
     if (isInMaintenance) await writeMaintenance(one)
-    const ledgers = await Promise.all([one, two, three].map(cluster => openLedger(release, cluster, nodes.stateDir)))
-    for (const [i, ledger] of ledgers.entries()) await ledger.submit(Buffer.from(`${i + 1}`))
     await writeLockSet(two, 'late set')
     await writeHolder('late-holder')
     await one.backup(join(folder, 'shop.backup'))
+    // After the backup, because 0.5.0 refuses one that has replicas of applications.
+    const ledgers = await Promise.all([one, two, three].map(cluster => openLedger(release, cluster, nodes.stateDir)))
+    for (const [i, ledger] of ledgers.entries()) await ledger.submit(Buffer.from(`${i + 1}`))
     await flushLocks(nodes, one)
     cpSync(nodes.stateDir, join(folder, 'killed'), { recursive: true, filter: path => !statSync(path).isSocket() })
     writeFileSync(
