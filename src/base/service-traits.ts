@@ -18,6 +18,8 @@ interface ServiceTraits {
   readonly isExclusive: boolean
   /** The source of renewals of the lease under which owners act: their `replica`, or each `owner` by commands. */
   readonly leaseRenewal: 'none' | 'replica' | 'owner'
+  /** An owner without a grant has only requests, which it repeats after an eviction. */
+  readonly repeatsRequests: boolean
   /** Clients use it by calls and sessions, without a copy of the state. Only these are served over the network. */
   readonly hasSessions: boolean
   /** It runs commands on hosts and stores passwords, so only a local administrator may back it up or recover it. */
@@ -33,6 +35,7 @@ const DEFAULTS: ServiceTraits = {
   isTransient: false,
   isExclusive: false,
   leaseRenewal: 'none',
+  repeatsRequests: false,
   hasSessions: false,
   isPrivileged: false,
   managesSpace: false,
@@ -41,7 +44,7 @@ const DEFAULTS: ServiceTraits = {
 const LOCKS = { ...DEFAULTS, isTransient: true, isExclusive: true, leaseRenewal: 'replica' } as const
 
 const TRAITS = {
-  locks: { ...LOCKS, hasSessions: true, counter: 'fencing tokens' },
+  locks: { ...LOCKS, repeatsRequests: true, hasSessions: true, counter: 'fencing tokens' },
   maps: { ...DEFAULTS, hasSessions: true, managesSpace: true },
   queues: { ...DEFAULTS, hasSessions: true, leaseRenewal: 'replica', counter: 'job ids' },
   events: { ...DEFAULTS, hasSessions: true },

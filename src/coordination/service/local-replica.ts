@@ -229,7 +229,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.configured = voters.configured
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
-    const { kind, leaseRenewal, isTransient } = traitsOf(service)
+    const { leaseRenewal, isTransient, repeatsRequests } = traitsOf(service)
     if (isTransient) this.#revocation = new LeaseRevocation(cluster, service, driver, notify)
     this.#hasLeases = leaseRenewal === 'replica'
     this.#limit = commandLimitOf(cluster)
@@ -265,9 +265,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
     const warn = (message: string): void => cluster.context.log('warning', message)
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
-    const isLocks = kind === 'coordination' && isTransient
     if (machine.keepsAbsentOwners)
-      this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command), isLocks)
+      this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command), repeatsRequests)
     this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
     if (machine.hasOwnLeases) this.memoryLeases = new MemoryLeases(cluster.nodeId, driver, voters)
     if (leaseRenewal === 'none') return

@@ -165,6 +165,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #isReviewDeferred = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
   #ringNodes: readonly number[] = []
+  /** The nodes that have had a replica in the group, and whether each has left the ring since its last one. */
+  readonly #hasLeftRing = new Map<number, boolean>()
   #closedBy: Error | undefined
   /** The error that halts this replica. It is reported after the current event, because the constructor may set it. */
   #halted: Error | undefined
@@ -450,6 +452,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const isJoining = (member: Member): boolean =>
       !includesMember(group.members, member) && !includesMember(this.#nonReplicas, member)
     if (handover !== 'last') return handover
+    // For example, 1 has restarted with a new disk, and needs 2 s after it joins the ring to open its replica. If 2
+    // closed meanwhile and lost its disk too, 3 would have the only copy.
+    // rule: returning-voter-is-awaited
+    if (this.voters.some(voter => this.#hasLeftRing.get(voter) && this.#ringNodes.includes(voter))) return 'busy'
     return this.#everyone.some(isJoining) || this.#group.holdsBackMembers ? 'busy' : handover
   }
 
@@ -773,6 +779,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
     const down = left.flatMap(({ nodeId, reason }) => (reason === 'nodedown' ? [nodeId] : []))
     this.#ringNodes = this.#ringNodes.filter(node => !down.includes(node))
+    for (const nodeId of down) this.#hasLeftRing.set(nodeId, true)
+    for (const { nodeId } of everyone) this.#hasLeftRing.set(nodeId, false)
     this.#quorumFollower?.nodesLeft(down)
     this.#group.membershipChanged(everyone, isOfRing)
     this.#review()
@@ -782,6 +790,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     this.#hasRing = true
     this.#ringNodes = nodes
+    for (const nodeId of this.#hasLeftRing.keys()) if (!nodes.includes(nodeId)) this.#hasLeftRing.set(nodeId, true)
     // Stop failing calls at once, because the missing nodes may have joined the new ring.
     this.#isWithoutQuorum = false
     this.#quorumFollower?.ringChanged(ring.seq, nodes)

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../../../src/client.js'
 import { nodeDirectoryPath } from '../../../src/coordination/storage/service-directories.js'
@@ -349,37 +350,64 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
 })
 
 describe('embedded nodes that are restarted one by one with empty state directories', { timeout: 280_000 }, () => {
+  /** Starts nodes with a new directory each time. `open` opens a durable counter. */
+  async function emptyNodes(t: TestContext, count: number) {
+    const { start, stateDir } = await site(t, count)
+    return async (nodeId: number) => {
+      const folder = mkdtempSync(join(stateDir, 'disk-'))
+      const cluster = await start(nodeId, { stateDir: folder, handOverMs: WAIT.waitMs })
+      let sum = 0
+      const machine = {
+        apply: () => ++sum,
+        snapshot: () => Uint8Array.of(sum),
+        restore: (bytes: Uint8Array) => {
+          sum = bytes[0]!
+        },
+      }
+      const options = { quorum: 'majority', directory: join(folder, 'own'), fsync: true } as const
+      return { cluster, open: () => replicate(cluster, 'own', machine, options) }
+    }
+  }
+
   for (const count of [2, 3]) {
     it(`keep the state of all services and of a durable replica, with ${count} voters`, async t => {
-      const { start, stateDir } = await site(t, count)
-      const startEmpty = async (nodeId: number) => {
-        const folder = mkdtempSync(join(stateDir, 'disk-'))
-        const cluster = await start(nodeId, { stateDir: folder, handOverMs: WAIT.waitMs })
+      const startEmpty = await emptyNodes(t, count)
+      const startOpen = async (nodeId: number) => {
+        const { cluster, open } = await startEmpty(nodeId)
         cluster.context.departure.absentMs = WAIT.waitMs
-        let sum = 0
-        const machine = {
-          apply: () => ++sum,
-          snapshot: () => Uint8Array.of(sum),
-          restore: (bytes: Uint8Array) => {
-            sum = bytes[0]!
-          },
-        }
-        const options = { quorum: 'majority', directory: join(folder, 'own'), fsync: true } as const
-        return { cluster, replica: await replicate(cluster, 'own', machine, options) }
+        return { cluster, replica: await open() }
       }
-      const nodes = await Promise.all(Array.from({ length: count }, (_, i) => startEmpty(i + 1)))
+      const nodes = await Promise.all(Array.from({ length: count }, (_, i) => startOpen(i + 1)))
       await Promise.all(nodes.map(({ cluster }) => cluster.ready(WAIT)))
       await nodes[0]!.cluster.map('carts').set('bob', ['nails'])
       await nodes[0]!.replica.submit('add')
       for (let i = 0; i < count; i++) {
         await nodes[i]!.cluster.close()
-        nodes[i] = await startEmpty(i + 1)
+        nodes[i] = await startOpen(i + 1)
       }
       await nodes[0]!.cluster.ready(WAIT)
       assert.deepEqual(await nodes[0]!.cluster.map('carts').get('bob'), ['nails'])
       assert.equal(await nodes[0]!.replica.submit('add'), 2)
     })
   }
+
+  it('wait for a voter that is back in the ring, but opens its replica late', async t => {
+    const startEmpty = await emptyNodes(t, 3)
+    const nodes = await Promise.all([1, 2, 3].map(startEmpty))
+    const replicas = await Promise.all(nodes.map(({ open }) => open()))
+    await Promise.all(nodes.map(({ cluster }) => cluster.ready(WAIT)))
+    await replicas[0]!.submit('add')
+    await nodes[0]!.cluster.close()
+    const first = await startEmpty(1)
+    await first.cluster.ready(WAIT)
+    const closing = nodes[1]!.cluster.close()
+    // Twice the time for which node 2 waits for a voter that is not in the ring.
+    await Promise.race([closing, pause(2 * first.cluster.context.departure.absentMs)])
+    const late = await first.open()
+    await closing
+    await (await startEmpty(2)).open()
+    assert.equal(await late.submit('add'), 2)
+  })
 })
 
 describe('with "shared_state: follow", the survivor of two nodes', {

@@ -17,6 +17,9 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
       ['a replica closes unannounced', set('departure-outlasts-ring-change', 'false')],
     ],
   }),
+  ...caughtIn('integration/node/restarts', {
+    'opens its replica late': [['a voter closes before a returning one is ready', skip('returning-voter-is-awaited')]],
+  }),
   ...caughtIn('integration/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],
     'stores no command that follows': [
