@@ -20,7 +20,8 @@ import { ServiceLog } from './standalone/service-log.js'
 import { reportToSystemd } from './standalone/systemd.js'
 import type { Terminal } from './tool.js'
 
-const POLL_MS = 50
+/** A check of readiness takes CPU time from the start, so the pauses grow. */
+const POLL_MS = { first: 50, last: 400 }
 /** When a node that is not ready says why: first, and then again. */
 const REPORT_MS = { first: 2000, later: 30_000 }
 /** How long a start may continue after a signal. It may be waiting for a hung disk. */
@@ -126,7 +127,8 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
 }
 
 async function becomesReady(cluster: Cluster, signal: AbortSignal, log: NodeLog): Promise<boolean> {
-  for (let reportAt = performance.now() + REPORT_MS.first; !signal.aborted; await pause(POLL_MS)) {
+  let reportAt = performance.now() + REPORT_MS.first
+  for (let ms = POLL_MS.first; !signal.aborted; await pause(ms), ms = Math.min(1.5 * ms, POLL_MS.last)) {
     const { isOk, reasons } = await cluster.health.readiness()
     if (isOk) return true
     if (performance.now() < reportAt) continue

@@ -7,7 +7,6 @@ import { Failure, type Terminal } from '../tool.js'
 import { SERVICES_PROGRAM, ShellOutcome } from './options.js'
 import { parseShellArguments, type ShellArguments, type ShellSyntax } from './shell-arguments.js'
 import { shellDelete, shellGet, shellPut, shellSet, shellWatch } from './shell-data.js'
-import { shellElect, shellLock, shellTake } from './shell-ownership.js'
 import { chooseTarget, type Target } from './target.js'
 
 /** The exit status for errors of a wrapper, as with timeout(1) and env(1). Lower ones belong to its command. */
@@ -19,15 +18,20 @@ interface ShellCommand extends ShellSyntax {
   run(parsed: ShellArguments, terminal: Terminal): Promise<number>
 }
 
+/** Only these commands need the code that supervises a process. */
+function owning(name: 'shellLock' | 'shellElect' | 'shellTake'): ShellCommand['run'] {
+  return async (parsed, terminal) => (await import('./shell-ownership.js'))[name](parsed, terminal)
+}
+
 const COMMANDS = {
   lock: {
-    run: shellLock,
+    run: owning('shellLock'),
     operands: ['NAME'],
     flags: ['nonblock', 'shared', 'stop-detached'],
     withArgument: WAITING,
     runs: 'always',
   },
-  elect: { run: shellElect, operands: ['NAME'], flags: ['nonblock'], withArgument: WAITING, runs: 'always' },
+  elect: { run: owning('shellElect'), operands: ['NAME'], flags: ['nonblock'], withArgument: WAITING, runs: 'always' },
   get: { run: shellGet, operands: ['MAP', 'KEY'], flags: [...FORMATS, 'local'] },
   set: { run: shellSet, operands: ['MAP', 'KEY', '[VALUE]'], flags: FORMATS, withArgument: ['ttl'] },
   delete: { run: shellDelete, operands: ['MAP', 'KEY'], flags: ['json'] },
@@ -44,7 +48,7 @@ const COMMANDS = {
     withArgument: ['delay', 'max-attempts', 'deduplication-id'],
   },
   take: {
-    run: shellTake,
+    run: owning('shellTake'),
     operands: ['QUEUE'],
     flags: [...FORMATS, 'nonblock', 'stop-detached'],
     withArgument: WAITING,

@@ -14,9 +14,13 @@ import { linesByText, type ServiceStatus, unavailableStatus } from '../../coordi
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { holdServices, runningServices, SERVICE_NAMES, servicesLoaded } from './services.js'
 
-const POLL_MS = 25
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
+
+/** A check takes CPU time from the start that it waits for, so the pause grows with the wait, from 25 ms to 1 s. */
+function readinessPauseMs(waitedMs: number): number {
+  return Math.min(Math.max(25, Math.round(waitedMs / 8)), 1000)
+}
 
 /** Queries the status from the coordination server. Undefined if this host has none. */
 export async function statusOnServer(
@@ -75,13 +79,15 @@ export async function untilReady(
   timers = SYSTEM_TIMERS,
 ): Promise<void> {
   const { signal, waitMs } = options
-  const until = timers.now() + (waitMs ?? Number.POSITIVE_INFINITY)
+  const began = timers.now()
+  const until = began + (waitMs ?? Number.POSITIVE_INFINITY)
   for (;;) {
     signal?.throwIfAborted()
     const missing = await (signal ? unlessAborted(signal, findMissing()) : findMissing())
     if (missing === undefined) return
     if (timers.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
-    await new Promise<void>(resolve => timers.after(POLL_MS, resolve))
+    const pauseMs = Math.min(readinessPauseMs(timers.now() - began), Math.ceil(until - timers.now()))
+    await new Promise<void>(resolve => timers.after(pauseMs, resolve))
   }
 }
 
