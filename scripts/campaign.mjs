@@ -54,6 +54,12 @@ await runNamed(
       usage: '[SCRIPTS [FIRST_SEED]]',
     },
     {
+      name: 'advice',
+      what: 'real clusters of each kind, whose hosts stop whenever corosync-explain health allows it; needs root',
+      file: 'dist/test/support/advice/campaign.js',
+      usage: '[CLUSTERS [FIRST_SEED]]',
+    },
+    {
       name: 'replicas',
       what: 'committed commands on an idealised ring; resumable',
       file: SIMULATOR,

@@ -5,7 +5,7 @@
 import { printableJson } from '../base/printable.js'
 import { ClusterError } from '../connection/core/errors.js'
 import { ArgumentError } from '../connection/core/validation/arguments.js'
-import { explainedHealth, HEALTH_EXIT_CODES } from '../node/health/check/findings.js'
+import { explainedHealth, HEALTH_EXIT_CODES, type HealthResult } from '../node/health/check/findings.js'
 import { withDaemonClients } from '../node/health/explain/daemon-clients.js'
 import {
   EXPLAIN_SCHEMA,
@@ -24,11 +24,14 @@ import { errorOf, Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-explain'
 const NODE_ID_MAX = 0xffffffff
+const TIMEOUT_MAX_S = 3600
 
 const USAGE = `usage: corosync-explain [--json] [WHAT]
 
-  health [--without NODE]  checks the whole cluster: nodes, quorum, links, configurations and coordination services;
-                           with NODE (an id, name or address), only whether that node may stop now
+  health [--without NODE] [-t SECONDS]
+                           checks the whole cluster: nodes, quorum, links, configurations, coordination services and
+                           failover; with NODE (an id, name or address), only whether that node may stop now; after
+                           SECONDS (default 9, with NODE 20), it prints the findings so far
   membership [-n N]        the last N membership changes, newest first (default ${EXPLAINED_CHANGES}), each with its reason and the
                            evidence; also what currently prevents configured nodes from joining
   quorum                   why this partition has quorum or not, and what would change that
@@ -46,68 +49,65 @@ With health: 0 for OK, 1 for a warning, 2 for critical, 3 for unknown or invalid
 If the daemon has died, its last membership changes are still printed, with status 0.`
 
 export async function explain(all: readonly string[], terminal: Terminal): Promise<number> {
+  try {
+    return await run(all, terminal)
+  } catch (error) {
+    if (!(error instanceof Failure) || !all.includes('health')) throw error
+    // A monitoring system reads only standard output, and would take 1 for a warning about the cluster.
+    const { failedCheck } = await import('./explain-health.js')
+    const problem = error.message.replace(/^corosync-\w+: |\n.*/gs, '')
+    return printHealth(failedCheck(problem, `see ${PROGRAM} --help`), all.includes('--json'), terminal)
+  }
+}
+
+function printHealth(health: HealthResult, json: boolean, terminal: Terminal): number {
+  const answer = explainedHealth(health)
+  terminal.out(json ? printableJson({ schema: EXPLAIN_SCHEMA, ...answer.json }, 2) : answer.text)
+  return HEALTH_EXIT_CODES[health.status]
+}
+
+function refuse(problem: string): never {
+  throw new Failure(`${PROGRAM}: ${problem}`)
+}
+
+async function run(all: readonly string[], terminal: Terminal): Promise<number> {
   const { args, given } = splitTargetOptions(all)
-  const long = { json: 'json', help: 'h', number: 'n' }
-  const { options, operands } = getopt(PROGRAM, args, { short: 'n:h', long, longWithArgument: ['watchdog', 'without'] })
+  const { options, operands } = getopt(PROGRAM, args, {
+    short: 'n:t:h',
+    long: { json: 'json', help: 'h', number: 'n', timeout: 't' },
+    longWithArgument: ['watchdog', 'without'],
+  })
   const isHealth = operands[0] === 'health'
-  // To a monitoring system, 1 would mean a warning about the cluster.
-  const invalid = all.includes('health') ? HEALTH_EXIT_CODES.unknown : 1
   let without: number | string | undefined
   let count = EXPLAINED_CHANGES
   let watchdogSeconds: number | undefined
+  let timeoutS: number | undefined
   let json = false
   for (const { name, value } of options) {
-    if (name === '?') {
-      terminal.err(value)
-      terminal.err(USAGE)
-      return invalid
-    }
+    const seconds = (option: string, max: number): number =>
+      wholeNumber(value, 1, max) ?? refuse(`${option} takes whole seconds from 1 to ${max}, not '${value}'`)
+    if (name === '?') throw new Failure(`${value}\n${USAGE}`)
     if (name === 'h') {
       terminal.out(USAGE)
       return 0
     }
     if (name === 'json') json = true
-    if (name === 'n') {
-      const wanted = wholeNumber(value, 1, Number.MAX_SAFE_INTEGER)
-      if (wanted === undefined) {
-        terminal.err(`${PROGRAM}: '${value}' is not a number of changes`)
-        return invalid
-      }
-      count = wanted
-    }
-    if (name === 'watchdog') {
-      watchdogSeconds = wholeNumber(value, 1, WATCHDOG_MAX_S)
-      if (watchdogSeconds === undefined) {
-        terminal.err(`${PROGRAM}: --watchdog takes whole seconds from 1 to ${WATCHDOG_MAX_S}, not '${value}'`)
-        return invalid
-      }
-    }
+    if (name === 'n')
+      count = wholeNumber(value, 1, Number.MAX_SAFE_INTEGER) ?? refuse(`'${value}' is not a number of changes`)
+    if (name === 'watchdog') watchdogSeconds = seconds('--watchdog', WATCHDOG_MAX_S)
+    if (name === 't') timeoutS = seconds('-t', TIMEOUT_MAX_S)
     if (name === 'without') {
-      if (without !== undefined || value === '') {
-        terminal.err(`${PROGRAM}: --without takes one node`)
-        return invalid
-      }
+      if (without !== undefined || value === '') refuse('--without takes one node')
       without = wholeNumber(value, 1, NODE_ID_MAX) ?? value
     }
   }
-  if (watchdogSeconds !== undefined && operands[0] !== 'timers') {
-    terminal.err(`${PROGRAM}: --watchdog applies only to the topic 'timers'`)
-    return invalid
-  }
-  if (without !== undefined && !isHealth) {
-    terminal.err(`${PROGRAM}: --without applies only to the topic 'health'`)
-    return 1
-  }
+  if (watchdogSeconds !== undefined && operands[0] !== 'timers') refuse("--watchdog applies only to the topic 'timers'")
+  if (without !== undefined && !isHealth) refuse("--without applies only to the topic 'health'")
+  if (timeoutS !== undefined && !isHealth) refuse("-t applies only to the topic 'health'")
   if (isHealth) {
-    if (operands.length > 1) {
-      terminal.err(`${PROGRAM}: unexpected argument: '${operands[1]}'`)
-      return invalid
-    }
+    if (operands.length > 1) refuse(`unexpected argument: '${operands[1]}'`)
     const { healthOfTarget } = await import('./explain-health.js')
-    const health = await healthOfTarget(given, without)
-    const answer = explainedHealth(health)
-    terminal.out(json ? printableJson({ schema: EXPLAIN_SCHEMA, ...answer.json }, 2) : answer.text)
-    return HEALTH_EXIT_CODES[health.status]
+    return printHealth(await healthOfTarget(given, without, timeoutS), json, terminal)
   }
   try {
     const answer = await answerTo(terminal, chooseTarget(given), operands, { count, watchdogSeconds })

@@ -11,11 +11,18 @@ import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.
 import type { ExecutiveListener } from '../runtime/executive/types.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
-import { type AvailabilityReading, lacksFencing } from '../runtime/observe/availability-reading.js'
+import {
+  type AvailabilityReading,
+  availabilityFaults,
+  lacksFencing,
+  soleServicesOf,
+} from '../runtime/observe/availability-reading.js'
+import { sentence } from '../runtime/observe/words.js'
 import type { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { AddressFollower } from './address-follower.js'
 import { AvailabilityAgent } from './availability-agent.js'
 import type { NodeParts } from './daemon.js'
+import { loopbackFault } from './host-faults.js'
 import { LiveConfiguration } from './live-configuration.js'
 import { ADDRESS_POLL_MS, type RingAddresses } from './ring-addresses.js'
 import { ServerProcess } from './server-process.js'
@@ -50,13 +57,16 @@ export class DaemonNodes {
 
   async prepare(configuration: Configuration, recording?: EngineRecording): Promise<NodeParts> {
     const { configFile: path, directory, environment, logger, addresses, startThread } = this.#options
+    const loopback = loopbackFault(configuration)
+    if (loopback !== undefined)
+      logger.log('warning', 'MAIN', `${sentence(loopback.summary)} ${sentence(loopback.remedy)}`)
     const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
     const hostReport = hostReportOf(await readMarker(servicesFolder))
     return {
       live: new LiveConfiguration({ start: configuration, path, directory, environment, logger, addresses }),
       tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
       programs: this.#programsOf(configuration),
-      lacksFencing: async () => lacksFencing((await this.availabilityReport().catch(() => undefined))?.metrics),
+      inspectFailover: () => this.#inspectFailover(configuration.nodeId),
       startExecutive: (listener, restart) => {
         const node = { rebind: (address: string) => executive.rebind?.(address), restart }
         const follower = new AddressFollower(configuration, addresses, node, (...line) => logger.log(...line))
@@ -93,6 +103,21 @@ export class DaemonNodes {
         review()
         return executive
       },
+    }
+  }
+
+  async #inspectFailover(nodeId: number): ReturnType<NonNullable<NodeParts['inspectFailover']>> {
+    if (this.#agent === undefined) return {}
+    try {
+      const { metrics } = await this.availabilityReport()
+      return {
+        lacksFencing: lacksFencing(metrics),
+        faults: availabilityFaults(metrics),
+        soleServices: soleServicesOf(metrics, nodeId),
+      }
+    } catch (error) {
+      const summary = `services cannot fail over: ${(error as Error).message}`
+      return { faults: [{ status: 'warning', kind: 'failover', summary, remedy: "read the daemon's log there" }] }
     }
   }
 

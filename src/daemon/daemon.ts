@@ -13,6 +13,7 @@ import { residentMemory } from '../base/sys/available-memory.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { FLIGHT_SENTENCES } from '../base/wire/released-sentences.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
+import type { HostInspection } from '../runtime/executive/node-reporter.js'
 import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
 import type { FlightRecorder } from '../runtime/log/flight-recorder.js'
@@ -50,8 +51,8 @@ export interface NodeParts {
   readonly tokenTimeoutMs: number
   /** Programs that start and stop with the node. */
   readonly programs: DaemonPrograms
-  /** True if the availability agent reports a model that does not say how a lost node is stopped. */
-  readonly lacksFencing?: () => Promise<boolean>
+  /** What the availability agent contributes to the inspection of the host. Never rejects. */
+  readonly inspectFailover?: () => Promise<Pick<HostInspection, 'lacksFencing' | 'faults' | 'soleServices'>>
   /** `restart` stops the node, and starts `nextNode`. If it is urgent, the node stops before its programs do. */
   readonly startExecutive: (listener: ExecutiveListener, restart: (isUrgent: boolean) => void) => ExecutiveHandle
 }
@@ -113,14 +114,14 @@ export class Daemon {
 
   #startNode(): void {
     const { logger } = this.#parts
-    const { live, programs, tokenTimeoutMs, startExecutive, lacksFencing } = this.#node
+    const { live, programs, tokenTimeoutMs, startExecutive, inspectFailover } = this.#node
     const listener: ExecutiveListener = {
       tasks: {
         leaveWanted: () => this.#leave(),
         readConfiguration: () => live.read(),
         inspectHost: async () => {
-          const [found, isUnfenced = false] = await Promise.all([live.inspectHost(), lacksFencing?.()])
-          return { ...found, lacksFencing: isUnfenced }
+          const [found, failover] = await Promise.all([live.inspectHost(), inspectFailover?.()])
+          return { ...found, ...failover, faults: [...(failover?.faults ?? []), ...(found.faults ?? [])] }
         },
         reopenLogFiles: () => live.reopenLogFiles(),
         loggingChanged: entries => {

@@ -5,65 +5,105 @@
 import { connect } from 'node:net'
 import { readMarker } from '../coordination/storage/host-marker.js'
 import { configuredFolderIn } from '../coordination/storage/service-directories.js'
+import { isLoopbackAddress } from '../engine/config/ip.js'
 import type { MapValue } from '../engine/config/map.js'
 import type { Configuration } from '../engine/config/types.js'
 import type { HostInspection } from '../runtime/executive/node-reporter.js'
+import { isOnHost } from '../runtime/executive/own-address.js'
 import { findUnwritableFolder } from '../runtime/executive/unwritable-folder.js'
+import type { HostFault } from '../runtime/observe/member-report.js'
+import { deadProgramFaults, loopbackFault, modelFileFaults, movedNameFaults } from './host-faults.js'
 
 /** Less than the time that a report waits for its host, so that a slow name server hides no other problem. */
 const FILE_MS = 2000
 const ARBITER_MS = 1500
 const ARBITER_PORT = 5403
 
-export class HostInspector {
-  readonly #readFile: () => Promise<HostInspection['file']>
-  readonly #start: Configuration
-  /** A read that hangs is not started again. */
-  #reading: Promise<HostInspection['file']> | undefined
+type ReadFile = () => Promise<Configuration | 'invalid'>
 
-  constructor(readFile: () => Promise<HostInspection['file']>, start: Configuration) {
+export class HostInspector {
+  readonly #readFile: ReadFile
+  readonly #start: Configuration
+  /** The values of the last valid file. */
+  #given: Configuration['given']
+  /** The addresses that the names had when the nodelist was last changed. */
+  #members: Configuration['members']
+  /** A read that hangs is not started again. */
+  #reading: Promise<Configuration | 'invalid' | undefined> | undefined
+
+  constructor(readFile: ReadFile, start: Configuration) {
     this.#readFile = readFile
     this.#start = start
+    this.#given = start.given
+    this.#members = start.members
   }
 
-  /** `given`: the values of the file that was loaded last. */
-  async inspect(given: Configuration['given']): Promise<HostInspection> {
+  reloaded(given: Configuration['given'], { members }: Configuration): void {
+    if (!hasSameNodelist(given, this.#given)) this.#members = members
+    this.#given = given
+  }
+
+  async inspect(): Promise<HostInspection> {
     this.#reading ??= this.#readFile()
       .catch(() => undefined)
       .finally(() => {
         this.#reading = undefined
       })
     const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), FILE_MS).unref())
-    const [file, problems, reachesArbiter, unwritableFolder] = await Promise.all([
+    const [loaded, server, arbiter, unwritableFolder, dead] = await Promise.all([
       Promise.race([this.#reading, late]),
-      this.#serverProblems(),
-      connectsToArbiter(new Map(given)),
+      this.#inspectServer(),
+      inspectArbiter(new Map(this.#given)),
       readMarker(configuredFolderIn(this.#start.stateDir, this.#start)).then(marker =>
         findUnwritableFolder(marker?.folders ?? []),
       ),
+      deadProgramFaults(this.#start),
     ])
-    return { file, problems, reachesArbiter, unwritableFolder }
+    const found = { ...server, ...arbiter, unwritableFolder }
+    if (typeof loaded !== 'object') return { ...found, file: loaded, faults: dead }
+    const file = { given: loaded.given, key: loaded.crypto?.key ?? loaded.legacyWire?.security?.key }
+    return { ...found, file, faults: [...dead, ...this.#addressFaults(loaded), ...modelFileFaults(loaded)] }
   }
 
-  async #serverProblems(): Promise<readonly string[]> {
+  #addressFaults(loaded: Configuration): readonly HostFault[] {
+    const loopback = loopbackFault(this.#start)
+    if (loopback !== undefined) return [loopback]
+    const isComparable = !loaded.hasLiveNames && hasSameNodelist(loaded.given, this.#given)
+    return isComparable ? movedNameFaults({ members: this.#members }, loaded) : []
+  }
+
+  async #inspectServer(): Promise<Pick<HostInspection, 'problems' | 'unusedServices'>> {
     // Imported lazily, because most daemons are never asked.
-    const { serverProblems } = await import('../node/health/server-checks.js')
-    return serverProblems(this.#start.ipcPrefix)
+    const { inspectServer } = await import('../node/health/server-checks.js')
+    return inspectServer(this.#start.ipcPrefix)
   }
 }
 
+function hasSameNodelist(a: Configuration['given'], b: Configuration['given']): boolean {
+  const listOf = (given: Configuration['given']): string =>
+    `${given.flatMap(([key, { value }]) => (key.startsWith('nodelist.node.') ? `${key}=${value}` : [])).sort()}`
+  return listOf(a) === listOf(b)
+}
+
 /** corosync-qdevice keeps voting for about 16 s after it has lost corosync-qnetd, so its vote proves little. */
-async function connectsToArbiter(values: ReadonlyMap<string, MapValue>): Promise<boolean | undefined> {
+async function inspectArbiter(
+  values: ReadonlyMap<string, MapValue>,
+): Promise<Pick<HostInspection, 'reachesArbiter' | 'hostsArbiter'>> {
   const text = (name: string): string => String(values.get(`quorum.device.${name}`)?.value ?? '')
-  if (text('model') !== 'net' || text('net.host') === '') return undefined
+  if (text('model') !== 'net' || text('net.host') === '') return {}
   const family = Number(text('net.force_ip_version'))
-  return new Promise<boolean>(resolve => {
+  const address = await new Promise<string | undefined>(resolve => {
     const socket = connect({ host: text('net.host'), port: Number(text('net.port') || ARBITER_PORT), family })
-    const end = (isConnected: boolean): void => {
+    const end = (reached?: string): void => {
       socket.destroy()
-      resolve(isConnected)
+      resolve(reached)
     }
-    socket.on('connect', () => end(true)).on('error', () => end(false))
-    socket.setTimeout(ARBITER_MS, () => end(false))
-  }).catch(() => false)
+    socket.on('connect', () => end(socket.remoteAddress)).on('error', () => end())
+    socket.setTimeout(ARBITER_MS, () => end())
+  }).catch(() => undefined)
+  if (address === undefined) return { reachesArbiter: false }
+  return {
+    reachesArbiter: true,
+    hostsArbiter: isLoopbackAddress(address) || (await isOnHost(address).catch(() => false)),
+  }
 }

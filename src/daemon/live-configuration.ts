@@ -38,13 +38,10 @@ export interface LiveConfigurationOptions {
 export class LiveConfiguration {
   readonly #options: LiveConfigurationOptions
   readonly #inspector: HostInspector
-  /** The values of the last valid file. */
-  #given: Configuration['given']
   #warned: readonly string[]
 
   constructor(options: LiveConfigurationOptions) {
     this.#options = options
-    this.#given = options.start.given
     this.#inspector = new HostInspector(() => this.#readAsAtStart(), options.start)
     this.#warned = options.start.warnings.map(({ message }) => message)
   }
@@ -78,7 +75,7 @@ export class LiveConfiguration {
       withEngineLimits({ ...reread.configuration, scheduling: start.scheduling }, environment),
     )
     this.#warn(warnings.flatMap(({ key, message }) => (key?.startsWith('totem.knet_') ? [] : [message])))
-    this.#given = reread.file
+    this.#inspector.reloaded(reread.file, reread.configuration)
     return {
       kind: 'valid',
       file: reread.file.map(([key, value]) => ({ key, value })),
@@ -90,11 +87,11 @@ export class LiveConfiguration {
   }
 
   inspectHost(): Promise<HostInspection> {
-    return this.#inspector.inspect(this.#given)
+    return this.#inspector.inspect()
   }
 
   /** Unlike a reload, it logs nothing, creates no log file, and accepts changes that need a restart. */
-  async #readAsAtStart(): Promise<HostInspection['file']> {
+  async #readAsAtStart(): Promise<Configuration | 'invalid'> {
     const { path, environment, addresses } = this.#options
     // The loader reads synchronously. If the disk hangs, this read does so first, and blocks no thread of the daemon.
     await open(path)
@@ -107,7 +104,7 @@ export class LiveConfiguration {
     const { configuration } = loaded
     const refusals = [...configuration.refusals, ...engineRefusals(configuration, environment)]
     if (refusals.length > 0 || votesProblem(configuration) !== undefined) return 'invalid'
-    return { given: configuration.given, key: configuration.crypto?.key ?? configuration.legacyWire?.security?.key }
+    return configuration
   }
 
   /** Logs only warnings that are new since the last load. */

@@ -9,7 +9,7 @@ import { PREVIOUS_RELEASE, previousBuild } from '../support/releases/release.js'
 import { healthOn, healthReaches, toolOn } from '../support/testbed/health.js'
 import { daemonCommand, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { ShellSite } from '../support/testbed/shell-site.js'
-import { type Host, interopSkip } from '../support/testbed/testbed.js'
+import { type Host, interopSkip, until } from '../support/testbed/testbed.js'
 
 const OURS = ['ours', 'ours', 'ours'] as const
 const HEALTHY = /^0 OK: 3 nodes/
@@ -80,6 +80,13 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
       const found = await healthReaches(cluster.host(1), /^1 .*encryption key has changed.*is not valid/s, '--json')
       for (const secret of [key, other]) assert.ok(!found.includes(secret.slice(0, 16)), found)
       for (const undo of undos) undo()
+    })
+
+    it('prints its findings so far at the time limit', async () => {
+      cluster.testbed.oneWayCut(2, 3, 1)
+      await healthReaches(cluster.host(1), /^1 WARNING: link 1 is down.*\nUNKNOWN: the check did not finish/, '-t', '2')
+      cluster.testbed.clearOneWayCuts()
+      await healthReaches(cluster.host(1), HEALTHY)
     })
 
     it('names a frozen node that is still a member, blames no link, and counts on no vote from it', async () => {
@@ -157,6 +164,96 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
       /^3 UNKNOWN: .*no coordination server .* answers on this host/,
       '--without',
       '2',
+    )
+  })
+
+  it('lets a node of a pair stop until a client uses the coordination services', async t => {
+    const site = await ShellSite.form(2, { quorum: 'two_node: 1' })
+    t.after(() => site.cluster.down())
+    const one = site.cluster.host(1)
+    await healthReaches(one, /^0 OK: .*unused coordination services would wait.*Not checked: other/, '--without', '2')
+    await site.run('$cs get m k', 2)
+    for (const node of ['1', '2'])
+      assert.match(await healthOn(one, '--without', node), /^2 CRITICAL: .*lack a working majority: maps: /)
+  })
+
+  it('warns of a link that keeps failing, but not of a node that restarts', async t => {
+    const cluster = await ServiceCluster.form(
+      ['ours', 'ours'],
+      { transport: 'knet', totem: PATIENT_TIMERS },
+      { links: 2 },
+    )
+    t.after(() => cluster.down())
+    const linkIs = (state: number) =>
+      until(`link 1 to have connected=${state}`, 30_000, async () => {
+        const { stdout } = await cluster
+          .host(1)
+          .run('corosync-cmapctl', ['-m', 'stats', 'stats.knet.node2.link1.connected'])
+        return stdout.trimEnd().endsWith(`= ${state}`) || undefined
+      })
+    for (let i = 0; i < 3; i++) {
+      await linkIs(1)
+      await cluster.stop(2)
+      await linkIs(0)
+      cluster.start(2)
+      await cluster.settled()
+    }
+    await healthReaches(cluster.host(1), /^0 OK/)
+    for (let i = 0; i < 3; i++) {
+      cluster.host(2).cut(1)
+      await linkIs(0)
+      cluster.host(2).heal(1)
+      await linkIs(1)
+    }
+    await healthReaches(cluster.host(1), /^1 WARNING: link 1 has failed repeatedly in the last minutes between[^\n]*$/)
+  })
+
+  it('reports a service that runs nowhere and a broken amf.conf, and keeps the last node of a service', async t => {
+    const cluster = await ServiceCluster.create(OURS, { transport: 'knet', more: 'amf {\nmode: enabled\n}' })
+    t.after(() => cluster.down())
+    const one = cluster.host(1)
+    const file = join(one.directory, 'amf.conf')
+    const service = (name: string, run: string) =>
+      `service = ${name} {\nnodes = n1\ncomponent = c {\nrun = ${run}\n}\n}\n`
+    writeFileSync(file, `fencing = none\n${service('web', '/bin/sleep 1000')}${service('db', '/bin/false')}`)
+    for (const node of cluster.nodes)
+      cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${file}`, ...daemonCommand('ours')])
+    await healthReaches(one, /^2 CRITICAL: no node runs the service db\. Run corosync-amf check\.$/)
+    assert.equal((await toolOn(one, 'corosync-amf', 'lock', 'db')).code, 0)
+    await healthReaches(one, /^0 OK/)
+    await healthReaches(cluster.host(2), /^2 CRITICAL: .*no node could take over the service web\./, '--without', '1')
+    await healthReaches(one, /^0 OK/, '--without', '2')
+    writeFileSync(file, 'service = {')
+    await healthReaches(one, /^1 WARNING: on nodes 1 .*amf\.conf cannot be used[^\n]*$/)
+  })
+
+  it('warns of a quorum device on a node, and keeps that node running', async t => {
+    const quorum = 'device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.77.1.1\nalgorithm: ffsplit\ntls: off\n}\n}'
+    const cluster = await ServiceCluster.create(['ours', 'ours'], { quorum }, { links: 2 })
+    t.after(() => cluster.down())
+    for (const node of cluster.nodes) cluster.start(node)
+    await cluster.settled()
+    cluster.host(1).spawn('corosync-qnetd', ['-f', '-s', 'off'])
+    for (const node of cluster.nodes) cluster.host(node).spawn('corosync-qdevice', ['-f'])
+    await healthReaches(cluster.host(2), /^1 WARNING: corosync-qnetd runs on node 1 [^\n]*$/)
+    assert.match(await healthOn(cluster.host(2), '--without', '1'), /^2 CRITICAL: .*also runs corosync-qnetd/)
+    await healthReaches(cluster.host(1), /^0 OK/, '--without', '2')
+  })
+
+  it('warns of a node with another key, without a nodelist', async t => {
+    const cluster = await ServiceCluster.create(['ours', 'ours'])
+    t.after(() => cluster.down())
+    for (const node of cluster.nodes) {
+      const { configFile, directory } = cluster.host(node)
+      const key = join(directory, 'authkey')
+      writeFileSync(key, randomBytes(128), { mode: 0o400 })
+      const ring = 'interface {\nringnumber: 0\nbindnetaddr: 10.77.0.0\nmcastaddr: 239.192.0.1\nmcastport: 5405\n}'
+      writeFileSync(configFile, `totem {\nversion: 2\nkeyfile: ${key}\n${ring}\n}\nlogging {\nto_syslog: no\n}\n`)
+      cluster.start(node)
+    }
+    await healthReaches(
+      cluster.host(1),
+      /^1 WARNING: this node refuses packets from 10\.77\.0\.2\. .*another key[^\n]*$/,
     )
   })
 })

@@ -96,6 +96,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     map,
     members: () => node.ring.members,
     links: { readings: driver.readings },
+    now: () => driver.now(),
     inspectionWanted: servicesFolder === undefined ? undefined : () => void inspect(servicesFolder),
   })
   const node: ClusterNode = new ClusterNode({
@@ -107,7 +108,10 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     whileIsolated: peers.whileIsolated,
     admits: peers.admits,
     observer: driver.observer,
-    totemEvent: driver.totemEvent,
+    totemEvent: (now, event) => {
+      if (event.kind === 'membershipFormed') reporter.joined(now, event.joined)
+      driver.totemEvent?.(now, event)
+    },
     tokenReceived: driver.tokenReceived,
     map,
     host,

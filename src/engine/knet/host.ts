@@ -179,6 +179,7 @@ export class KnetHost {
       enabled: true,
       connected,
       down: connected ? undefined : link.down,
+      failedAt: link.failedAt,
       avoided,
       avoidedLoss: avoided === 'lossy' ? link.quality.loss : undefined,
       pings: link.pings,

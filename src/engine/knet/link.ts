@@ -24,6 +24,8 @@ const REFUSAL_MS = 5000
 const HEARD_INTERVALS = 2
 /** A link is flapping if it times out again within this time of its recovery from a timeout. */
 const FLAP_MS = 60_000
+/** The number of failures whose times a link remembers. */
+export const FAILURES_KEPT = 3
 /** Libknet checks its links at this interval, so it rounds the ping interval up to a multiple. */
 const LIBKNET_TICK_MS = 200
 
@@ -49,6 +51,8 @@ export class KnetLink {
   pings = 0
   /** The reason why the link is down, as of the last evaluation. It is meaningless while the link is up. */
   down: LinkDown = 'no-answer'
+  /** When the link last went down, oldest first. */
+  failedAt: readonly number[] = []
   readonly discovery = new MtuDiscovery()
   /** The largest IP packet size known to pass, or 0 if it has not been measured. */
   mtu = 0
@@ -145,6 +149,7 @@ export class KnetLink {
   }
 
   goDown(now: number, why: LinkDown): void {
+    this.failedAt = [...this.failedAt, now].slice(-FAILURES_KEPT)
     this.wasShortLived = now - this.#upAt < FLAP_MS
     this.isFlapping = why === 'no-answer' && this.#hasTimedOut && this.wasShortLived
     this.#hasTimedOut = why === 'no-answer'

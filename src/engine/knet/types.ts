@@ -248,6 +248,8 @@ export interface KnetLinkView {
   readonly connected: boolean
   /** The reason why the link is down, if it is not connected. */
   readonly down?: LinkDown | undefined
+  /** The times of its last few failures, oldest first. */
+  readonly failedAt?: readonly number[] | undefined
   /** Set while the link is up, but data avoids it for a better one. */
   readonly avoided?: LinkAvoided | undefined
   /** The share of lost pings, in thousandths, of a link that is avoided as lossy. */

@@ -48,6 +48,8 @@ export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): 
     if (probed === undefined)
       return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
     const verdict = await probeStop(probed, nodeId)
+    const isUnused = loadedReplicas(cluster).get(service)?.isInUse === false && probed.driver.status.isReady
+    if (verdict.majority === 'lost' && isUnused) return { service, ...verdict, isUnused }
     const space = spaceOf(cluster).services.get(service)
     if (verdict.majority !== 'kept' || !space?.needsRoomOf(nodeId)) return { service, ...verdict }
     return {

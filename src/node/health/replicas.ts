@@ -41,7 +41,7 @@ export const RESTART_REPLY_MS = VOTER_PROBE_MS + 1000
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
   const storage = storageOf(cluster)
   const readings = [...loadedReplicas(cluster)].flatMap(
-    ([name, { driver, status, expectations, violations, hasDiverged }]): ReplicaReading[] => {
+    ([name, { driver, status, expectations, violations, hasDiverged, isInUse }]): ReplicaReading[] => {
       const halt = hasDiverged && { hasDiverged }
       if (driver === undefined) {
         const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
@@ -53,6 +53,7 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
         {
           ...readingOf(name, driver, expectations),
           ...halt,
+          ...(stateId !== undefined && !isInUse && { isUnused: true }),
           level,
           violations: violations.count,
           size: sizeOf(cluster, name),

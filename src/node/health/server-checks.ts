@@ -25,10 +25,15 @@ export function serverChecks(ipcPrefix: string): ServiceChecks {
   }
 }
 
-/** Why this host's replicas are not ready. Unlike the check before a restart, it writes nothing. */
-export async function serverProblems(ipcPrefix: string): Promise<readonly string[]> {
+/** Why this host's replicas are not ready, and which are unused. Unlike the check before a restart, it writes nothing. */
+export async function inspectServer(
+  ipcPrefix: string,
+): Promise<{ readonly problems: readonly string[]; readonly unusedServices: readonly string[] }> {
   const readings = await readingsOf(serverSocket(ipcPrefix))
-  return [...reasonLines(readings), ...shortagesOf(readings)]
+  return {
+    problems: [...reasonLines(readings), ...shortagesOf(readings)],
+    unusedServices: readings.flatMap(({ name, isUnused }) => (isUnused ? name : [])),
+  }
 }
 
 /** The reasons against a restart include those of the built-in replicas. Each starts with the replicas that have it. */

@@ -108,6 +108,7 @@ export class Executive {
       map,
       members: () => this.#node.ring.members,
       links: this.#loop.transport,
+      now: this.#loop.clock,
       devicePollAgeMs: () => this.#node.votequorum && this.#loop.clock() - this.#node.votequorum.device.polledAt,
       inspectionWanted: () => main.tell({ type: 'inspectHost' }),
     })
@@ -316,7 +317,10 @@ export class Executive {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
         this.#lastMessages?.take(event)
-        if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
+        if (event.kind === 'membershipFormed') {
+          this.#absences.joined(event.joined)
+          this.#reporter.joined(now, event.joined)
+        }
         if (event.kind === 'nodeIdTaken') this.#idTakenBy ??= event.by
         transport.totemEvent?.(now, event)
       },

@@ -4,6 +4,7 @@
 import { REPORT_LENGTH_MAX } from '../../base/wire/survey.js'
 import type { Entry } from '../../engine/config/reload.js'
 import { appliesAtStart, type Setting, SettingsInUse } from '../../engine/config/settings-in-use.js'
+import { FAILURES_KEPT } from '../../engine/knet/link.js'
 import type { Reporter } from '../../engine/node/survey.js'
 import type { ValidConfiguration } from '../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
@@ -19,10 +20,14 @@ import type { RingTransport } from './transport/transport.js'
 
 /** A link that loses at least this share of its pings is reported, in thousandths. */
 export const LOSS_REPORTED = 100
+/** A link is reported for as long as it has failed FAILURES_KEPT times within this time. */
+export const FLAPPING_MS = 300_000
 /** These bounds keep a report without its settings far below REPORT_LENGTH_MAX. */
 const CHANGES_MAX = 4
 const LINKS_MAX = 128
+const FLAPPING_LINKS_MAX = 32
 const PROBLEMS_MAX = 3
+const FAULTS_MAX = 6
 const PROBLEM_LENGTH_MAX = 300
 const TEXT_LENGTH_MAX = 64
 
@@ -39,7 +44,8 @@ const FREE_KEYS = /\*$/
 const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 
 /** The facts that the main thread has gathered on the host. */
-export interface HostInspection {
+export interface HostInspection
+  extends Pick<MemberReport, 'faults' | 'hostsArbiter' | 'unusedServices' | 'soleServices'> {
   /** The values that a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
@@ -54,6 +60,8 @@ export interface NodeReporterOptions {
   readonly map: LiveMap
   readonly members: () => readonly number[]
   readonly links: { readonly readings?: RingTransport['readings'] | undefined; readonly rings?: RingTransport['rings'] }
+  /** The clock of the links. */
+  readonly now?: () => number
   /** The time since the last poll of the quorum device; Infinity or undefined if there was none. */
   readonly devicePollAgeMs?: () => number | undefined
   /** Asks for a call of `inspected`. A node without a host omits it. */
@@ -64,6 +72,8 @@ export class NodeReporter implements Reporter {
   readonly #options: NodeReporterOptions
   readonly #inUse: SettingsInUse
   #key: Uint8Array | undefined
+  /** When each node last joined. The link failures before that belong to its absence. */
+  readonly #joinedAt = new Map<number, number>()
   #inspection: HostInspection | undefined
   /** Set while the main thread inspects the host. */
   #done: (() => void) | undefined
@@ -82,6 +92,10 @@ export class NodeReporter implements Reporter {
   reloaded({ file, crypto }: ValidConfiguration): void {
     this.#inUse.reloaded(file.map(({ key, value }) => [key, value]))
     if (this.#options.setup.legacyWire === undefined) this.#key = crypto?.key
+  }
+
+  joined(now: number, nodeIds: readonly number[]): void {
+    for (const nodeId of nodeIds) this.#joinedAt.set(nodeId, now)
   }
 
   inspect(done: () => void): void {
@@ -118,6 +132,13 @@ export class NodeReporter implements Reporter {
       ...(this.#inspection?.lacksFencing && { lacksFencing: true }),
       unwritableFolder: this.#inspection?.unwritableFolder?.slice(0, PROBLEM_LENGTH_MAX),
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
+      faults: (this.#inspection?.faults ?? [])
+        .slice(0, FAULTS_MAX)
+        .map(fault => ({ ...fault, summary: fault.summary.slice(0, PROBLEM_LENGTH_MAX) })),
+      flappingLinks: this.#flappingLinks().slice(0, FLAPPING_LINKS_MAX),
+      hostsArbiter: this.#inspection?.hostsArbiter,
+      unusedServices: this.#inspection?.unusedServices,
+      soleServices: this.#inspection?.soleServices?.slice(0, FAULTS_MAX).map(name => name.slice(0, TEXT_LENGTH_MAX)),
     }
     const text = asciiJson(report)
     return text.length <= REPORT_LENGTH_MAX ? text : asciiJson({ ...report, settings: undefined })
@@ -128,6 +149,15 @@ export class NodeReporter implements Reporter {
     return (this.#options.links.readings?.() ?? [])
       .filter(({ nodeId, connected, loss }) => members.includes(nodeId) && (!connected || loss >= LOSS_REPORTED))
       .map(({ nodeId, link, connected, loss }) => ({ nodeId, link, loss: connected ? loss : undefined }))
+  }
+
+  #flappingLinks(): readonly TroubledLink[] {
+    const { links, members, now } = this.#options
+    const since = (nodeId: number): number => Math.max((now?.() ?? 0) - FLAPPING_MS, this.#joinedAt.get(nodeId) ?? 0)
+    return (links.readings?.() ?? [])
+      .filter(({ nodeId, connected }) => connected && members().includes(nodeId))
+      .filter(({ nodeId, failedAt = [] }) => failedAt.filter(at => at > since(nodeId)).length >= FAILURES_KEPT)
+      .map(({ nodeId, link }) => ({ nodeId, link }))
   }
 
   #fileState(settings: readonly Setting[]): FileState {

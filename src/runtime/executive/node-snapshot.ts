@@ -84,7 +84,7 @@ export function takeSnapshot({
     },
     links: transport
       .readings()
-      .map(({ shownLoss, ...link }) => ({ ...link, loss: shownLoss, failures: failuresOf(node, link) })),
+      .map(({ shownLoss, failedAt: _, ...link }) => ({ ...link, loss: shownLoss, failures: failuresOf(node, link) })),
     rings: transport.rings(),
     quorum: {
       hasProvider: (map.getString('quorum.provider') ?? '') !== '',

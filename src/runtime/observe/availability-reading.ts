@@ -1,5 +1,7 @@
 // The metrics of services that fail over. In: the figures of the availability manager. Out: metric families.
 
+import type { HostFault } from './member-report.js'
+
 interface ServiceReading {
   readonly name: string
   readonly application: string
@@ -10,6 +12,8 @@ interface ServiceReading {
   readonly isLocked: boolean
   readonly isMaintained: boolean
   readonly activeOn: readonly string[]
+  /** The id of the node that runs it, if no unit on another node is able to. */
+  readonly onlyOn?: number | undefined
   readonly failures: number
 }
 
@@ -36,6 +40,32 @@ export type AvailabilityReading =
 
 export function lacksFencing(reading: AvailabilityReading | undefined): boolean {
   return typeof reading === 'object' && reading.lacksFencing === true
+}
+
+/** The faults for `corosync-explain health`. A service that an operator has locked, or has in maintenance, has none. */
+export function availabilityFaults(reading: AvailabilityReading | undefined): readonly HostFault[] {
+  if (typeof reading !== 'object') return []
+  const services = reading.services.filter(({ isLocked, isMaintained }) => !isLocked && !isMaintained)
+  const { nodes, fenceTests } = reading
+  const faults = (status: HostFault['status'], text: string, found: readonly { name: string }[]): HostFault[] => {
+    const summary = `${text} ${[...new Set(found.map(({ name }) => name))].join(', ')}`
+    const remedy = 'run corosync-amf check'
+    return found.length === 0 ? [] : [{ status, kind: 'failover', summary, remedy, isShared: true }]
+  }
+  // biome-ignore format: a table
+  return [
+    ...faults('critical', 'no node runs the service', services.filter(({ active }) => active === 0)),
+    ...faults('critical', 'a service could not be stopped on', nodes.filter(({ failedCleanups }) => failedCleanups > 0)),
+    ...faults('warning', 'a unit is missing for the service', services.filter(({ active, missing }) => active > 0 && missing > 0)),
+    ...faults('warning', 'a stray copy of a service may run on', nodes.filter(({ copies }) => copies > 0)),
+    ...faults('warning', 'the fence device fails its test for', fenceTests.flatMap(({ node, isOk }) => (isOk ? [] : { name: node }))),
+  ]
+}
+
+export function soleServicesOf(reading: AvailabilityReading | undefined, nodeId: number): readonly string[] {
+  return typeof reading === 'object'
+    ? reading.services.flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
+    : []
 }
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]

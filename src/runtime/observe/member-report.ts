@@ -23,7 +23,29 @@ export interface MemberReport {
   readonly lacksFencing?: boolean
   /** Why the coordination server or the state directory is unwell. Absent if the daemon could not tell in time. */
   readonly problems?: readonly string[] | undefined
+  /** The other faults of its host. Absent in the reports of 0.5.0, like the fields below. */
+  readonly faults?: readonly HostFault[] | undefined
+  /** The knet links to members that are up, but have failed repeatedly in the last minutes. */
+  readonly flappingLinks?: readonly TroubledLink[] | undefined
+  /** True if corosync-qnetd has an address of this host. */
+  readonly hostsArbiter?: boolean | undefined
+  /** The coordination services that have no data, and have had no client on this host. */
+  readonly unusedServices?: readonly string[] | undefined
+  /** The services that fail over, run on this node, and could run on no other one now. */
+  readonly soleServices?: readonly string[] | undefined
 }
+
+/** A finding of the health check that a node has worded itself. */
+export interface HostFault {
+  readonly status: 'critical' | 'warning' | 'unknown'
+  readonly kind: 'address' | 'failover' | 'program'
+  readonly summary: string
+  readonly remedy: string
+  /** Set if it is about the whole cluster, so that several nodes may report it. */
+  readonly isShared?: boolean
+}
+
+const FAULT_STATUSES: readonly string[] = ['critical', 'warning', 'unknown']
 
 /** An embedded node lists a node, but may know it under another address than its peers do. */
 export const ANY_VALUE = '*'
@@ -60,11 +82,15 @@ export function parseMemberReport(text: string): MemberReport | undefined {
   try {
     const report = JSON.parse(text) as MemberReport
     const { settings = {}, file, links, faultyRings, problems = [], unwritableFolder = '' } = report
+    const { faults = [], flappingLinks = [], unusedServices = [], soleServices = [] } = report
+    if (!faults.every(({ status }) => FAULT_STATUSES.includes(status))) return undefined
     const texts = [...Object.values(settings), ...problems, unwritableFolder, file.state]
+    texts.push(...unusedServices, ...soleServices, ...faults.flatMap(one => [one.kind, one.summary, one.remedy]))
     if (file.state === 'differs')
       texts.push(...file.changes.flatMap(one => [one.name, one.inUse ?? '', one.inFile ?? '']))
-    const numbers = [...faultyRings, ...links.flatMap(({ nodeId, link, loss = 0 }) => [nodeId, link, loss])]
-    const areLists = Array.isArray(problems) && Array.isArray(faultyRings)
+    const ofLinks = links.concat(flappingLinks).flatMap(({ nodeId, link, loss = 0 }) => [nodeId, link, loss])
+    const numbers = [...faultyRings, ...ofLinks]
+    const areLists = [problems, faultyRings, flappingLinks, unusedServices, soleServices].every(Array.isArray)
     return areLists && texts.every(one => typeof one === 'string') && numbers.every(Number.isFinite)
       ? report
       : undefined

@@ -32,6 +32,8 @@ export interface ReplicaReading {
   readonly isBlocked?: boolean | undefined
   /** True if the replica has stopped or waits, because its committed history differs from that of another. */
   readonly hasDiverged?: boolean | undefined
+  /** Set for a coordination service that has never had a command, nor a client on this node. */
+  readonly isUnused?: boolean | undefined
   /** Set for a coordination service whose state this node has. */
   readonly level?: { readonly current: number; readonly supported: number } | undefined
   /** Set for a coordination service that counts its data. */

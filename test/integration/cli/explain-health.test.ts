@@ -22,7 +22,11 @@ async function health(...args: string[]): Promise<string> {
 describe('corosync-explain health', () => {
   it('exits with 3 for invalid arguments, because 1 is a warning about the cluster', async () => {
     const invalid = [['--unknown'], ['3'], ['--without'], ['--without='], ['--without=1', '--without=2'], ['--server=']]
-    for (const args of invalid) assert.match(await health(...args), /^3 /, `${args}`)
+    for (const args of [...invalid, ['-t', '0'], ['-t', 'x'], ['-t']]) {
+      const { exit, stdout, stderr } = await runTool(explain, ['health', ...args])
+      assert.deepEqual([exit, stderr], [3, ''], `${args}`)
+      assert.match(stdout, /^UNKNOWN: the check failed: [^\n]*--help\.\n$/)
+    }
   })
 
   it('follows standalone nodes, and never passes while --ready fails', {
@@ -61,7 +65,7 @@ describe('corosync-explain health', () => {
       await eventually(`${wanted}`, matches).catch(() => assert.match(last, wanted))
     }
     const first = through(one.listenAddress!)
-    await reaches(/^0 OK: 3 nodes, .*the coordination services are ready\.$/, ...first)
+    await reaches(/^0 OK: 3 nodes, .*the coordination services are ready\. Not checked: your applications\.$/, ...first)
     await reaches(/^0 OK: without node 2 .* would keep their majority/, ...first, '--without', '127.0.0.2')
     assert.match(await health(...first, '--without', '9'), /^3 UNKNOWN: .*'9' names none of nodes 1 /)
     const withDeadServer = through(one.listenAddress!, `127.0.0.1:${await freePort()}`)

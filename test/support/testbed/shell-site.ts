@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ServiceCluster } from './service-cluster.js'
-import { type HostProcess, until } from './testbed.js'
+import { type HostProcess, type RingConfig, until } from './testbed.js'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const WAIT_MS = 90_000
@@ -47,8 +47,8 @@ export class ShellSite {
     this.cluster = cluster
   }
 
-  static async form(nodes: number): Promise<ShellSite> {
-    const site = new ShellSite(await ServiceCluster.form(Array(nodes).fill('ours'), { totem: TIMERS }))
+  static async form(nodes: number, config: Partial<RingConfig> = {}): Promise<ShellSite> {
+    const site = new ShellSite(await ServiceCluster.form(Array(nodes).fill('ours'), { totem: TIMERS, ...config }))
     try {
       for (const node of site.cluster.nodes) site.servers.set(node, site.start('exec $cs serve --memory-only', node))
       for (const server of site.servers.values()) await printed(server, /serves programs/)

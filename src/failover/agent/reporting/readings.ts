@@ -10,8 +10,9 @@ import { nameInDn, unitsWith } from '../../manager/explanations/overview.js'
 import { applicationDnOf, serviceHealthOf } from '../../manager/explanations/problems.js'
 import { fenceTestsOf } from '../../manager/fence-tests.js'
 import { isLost } from '../../manager/fencing.js'
+import { fitnessProblemOf } from '../../manager/fitness.js'
 import { AmfManager } from '../../manager/manager.js'
-import { type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
+import { type CatalogInstance, type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
 import type { AmfService } from '../manager-service.js'
 
 type ObservedService = Pick<AmfService, 'manager' | 'isActive' | 'listen'> & {
@@ -52,6 +53,7 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
       application: nameInDn(applicationDnOf(instance.dn)),
       ...serviceHealthOf(context, instance),
       activeOn: [...new Set(unitsWith(context, instance.dn, 'active').map(({ unit }) => unit.node))],
+      onlyOn: soleNodeOf(context, instance),
       failures: counts.get(instance.groupDn) ?? 0,
     })),
     nodes: Array.from(catalog.nodes, ([dn, { name }]) => ({
@@ -67,6 +69,19 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
     ...(unfencedNodes(state.model).length > 0 && { lacksFencing: true as const }),
     fenceTests: fenceTestsOf(context).map(({ node, from, problem }) => ({ node, from, isOk: problem === undefined })),
   }
+}
+
+/** In maintenance mode, nothing takes over. */
+function soleNodeOf(context: ManagerContext, { dn, groupDn }: CatalogInstance): number | undefined {
+  const active = unitsWith(context, dn, 'active')
+  const isSpare = (unit: CatalogUnit): boolean =>
+    !context.isHeld(unit) &&
+    context.isFit(unit) &&
+    context.adminOf(...unit.around) === 'unlocked' &&
+    fitnessProblemOf(context, unit) === undefined
+  const able = [...active, ...context.catalog.groups.get(groupDn)!.units.filter(isSpare)]
+  const [first] = active
+  return first && able.every(({ nodeDn }) => nodeDn === first.nodeDn) ? context.node(first).owner?.nodeId : undefined
 }
 
 function hasCopy(context: ManagerContext, unit: CatalogUnit): boolean {

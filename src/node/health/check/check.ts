@@ -2,39 +2,73 @@
 // services. Out: findings, each with its remedy. It changes nothing, except that each service commits an empty entry.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { settledWithin } from '../../../connection/core/validation/wait-options.js'
 import type { TroubledLink } from '../../../runtime/observe/member-report.js'
 import { type ExplainSession, linksTo } from '../explain/session.js'
 import { applicationFindings, uncoveredOf } from './application-findings.js'
 import { type ClusterView, readClusterView, wordFor } from './cluster-view.js'
-import { type Finding, type FindingKind, type HealthResult, healthResult } from './findings.js'
+import { type Finding, type FindingKind, type HealthResult, healthResult, unfinishedCheck } from './findings.js'
 import { reportFindings } from './report-findings.js'
 import { ringFindings } from './ring-findings.js'
 import {
   fencingFindings,
   replicaNodes,
   type ServiceChecks,
+  type ServiceProblems,
   serviceFindings,
   stoppedServiceFindings,
 } from './service-findings.js'
 import { checkStop } from './stop.js'
+import { uncheckedText } from './unchecked.js'
 
 /**
  * A healthy cluster shows these for a moment: a spare link comes up a ping after the first, a reload reaches the nodes
- * one by one, and a node may join between two queries. So they count only if a second look confirms them.
+ * one by one, a node may join between two queries, and a service may be failing over. So they count only if a second look confirms them.
  */
-const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device']
+const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device', 'failover', 'program']
 const SECOND_LOOK_MS = 2000
+/** Leaves a monitoring plugin the time to start and to print, within the 10 s of NRPE. */
+export const CHECK_MS = 8000
 /** To probe replicas that are in other processes, the check would have to fetch their whole state each time. */
 const UNPROBED = 'have their replicas (this host has no coordination server to probe them)'
 
-/** With `without`, a node's id, name or address, it judges only the stop of that node. */
+/**
+ * With `without`, a node's id, name or address, it judges only the stop of that node. Otherwise it returns the findings
+ * so far after `limitMs`.
+ */
 export async function checkHealth(
   session: ExplainSession,
   services: ServiceChecks,
   without?: number | string,
+  limitMs = CHECK_MS,
 ): Promise<HealthResult> {
   if (without !== undefined) return checkStop(session, services, without)
-  const [{ view, findings, replicas, isWorking }, state] = await Promise.all([confirmedLook(session), services.state()])
+  const progress: Progress = {}
+  const checking = checkAll(session, services, progress).then(result => {
+    progress.result = result
+  })
+  await Promise.race([checking, settledWithin(limitMs, checking)])
+  const { result, look, state } = progress
+  const ofServices = look && state ? serviceFindings(look.view, state, look.replicas) : []
+  return result ?? healthResult([...(look?.findings ?? []), ...ofServices, unfinishedCheck(limitMs)])
+}
+
+/** The parts of the check that have finished. */
+interface Progress {
+  look?: Look
+  state?: ServiceProblems
+  result?: HealthResult
+}
+
+async function checkAll(session: ExplainSession, services: ServiceChecks, progress: Progress): Promise<HealthResult> {
+  const reading = services.state().then(state => {
+    progress.state = state
+    return state
+  })
+  const [{ view, findings, replicas, isWorking }, state] = await Promise.all([
+    confirmedLook(session, progress),
+    reading,
+  ])
   const { listed, members, quorum } = view
   const names = state.applications?.readings.map(({ name }) => name) ?? []
   const uncovered = isWorking ? await uncoveredOf(session, services.uncovered, names) : []
@@ -47,12 +81,13 @@ export async function checkHealth(
     ...names.map(name => `${name} is ready`),
   ]
   // An embedded node does not list the groups of the services that no application has used.
-  const areStopped = isWorking && replicas.size === 0 && (!state.isProbed || state.isBlocked)
+  const isEmbedded = view.reports.get(view.localNodeId ?? 0)?.file.state === 'none'
+  const areStopped = isWorking && replicas.size === 0 && !isEmbedded && (!state.isProbed || state.isBlocked)
   const stopped = areStopped ? await stoppedServiceFindings(session, view) : []
   const ofServices = [...stopped, ...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
   return healthResult(
     [...findings, ...ofServices, ...applicationFindings(view, state.applications)],
-    checked.join(', '),
+    isWorking ? `${checked.join(', ')}. ${await uncheckedText(session, view, 'your applications')}` : '',
     uncovered,
   )
 }
@@ -64,14 +99,16 @@ interface Look {
   readonly isWorking: boolean
 }
 
-async function confirmedLook(session: ExplainSession): Promise<Look> {
+async function confirmedLook(session: ExplainSession, progress: Progress): Promise<Look> {
   const first = await look(session)
+  progress.look = first
   const { view, findings } = first
   // The first look has already waited for a silent node, or for a ring.
   if (view.silent.length > 0 || view.quorum === undefined) return first
   if (!findings.some(({ kind }) => TRANSIENT.includes(kind)) && !view.hasChanged) return first
   await pause(SECOND_LOOK_MS)
-  return look(session.renewed())
+  progress.look = await look(session.renewed())
+  return progress.look
 }
 
 async function look(session: ExplainSession): Promise<Look> {

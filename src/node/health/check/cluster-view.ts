@@ -98,6 +98,23 @@ export function withoutArbiter({ reports }: ClusterView): readonly number[] {
   return [...reports].filter(([, { reachesArbiter }]) => reachesArbiter === false).map(([nodeId]) => nodeId)
 }
 
+/** The nodes whose hosts run corosync-qnetd. A node that does not say so is recognised by its name or address. */
+export async function arbiterHosts(
+  { cmap }: ExplainSession,
+  { known, reports }: ClusterView,
+): Promise<readonly number[]> {
+  const text = async (key: string): Promise<string> => `${(await cmap.get(`quorum.device.${key}`))?.value ?? ''}`
+  const host = (await text('model')) === 'net' ? await text('net.host') : ''
+  if (host === '') return []
+  return known
+    .filter(node => reports.get(node.nodeId)?.hostsArbiter || isNamedBy(node, host))
+    .map(({ nodeId }) => nodeId)
+}
+
+export function isNamedBy({ name, addresses }: NodelistEntry, text: string): boolean {
+  return [name, ...addresses].some(one => one?.toLowerCase() === text.toLowerCase())
+}
+
 /** 'node 3 (n3)', or 'nodes 1 (n1), 2 (n2)'. A long list has only the ids. */
 export function nodesOf({ known }: Pick<ClusterView, 'known'>, nodeIds: readonly number[]): string {
   const labelOf = (nodeId: number): string => {

@@ -2,6 +2,7 @@
 
 import { escapeControls } from '../../../base/printable.js'
 import { type UncoveredReplica, uncoveredLine } from '../../../replication/uncovered.js'
+import type { HostFault } from '../../../runtime/observe/member-report.js'
 import { sentence } from '../../../runtime/observe/words.js'
 import type { Explained } from '../explain/session.js'
 
@@ -27,6 +28,7 @@ export type FindingKind =
   | 'replicas'
   | 'storage'
   | 'fencing'
+  | HostFault['kind']
 
 export interface Finding {
   readonly status: Exclude<HealthStatus, 'ok'>
@@ -61,6 +63,11 @@ export function healthResult(
     findings,
     ...(uncovered.length > 0 && { uncovered }),
   }
+}
+
+export function unfinishedCheck(limitMs: number): Finding {
+  const summary = `the check did not finish within ${Math.round(limitMs / 1000)} s`
+  return { status: 'unknown', kind: 'node_unchecked', nodeIds: [], summary, remedy: 'run it on another node' }
 }
 
 export function explainedHealth(health: HealthResult): Explained {

@@ -16,11 +16,12 @@ const SETTINGS_NAMED = 4
 const RELOAD = 'run corosync-cfgtool -R'
 
 export function reportFindings(view: ClusterView, ownLinks: ReadonlyMap<number, readonly TroubledLink[]>): Finding[] {
+  const linksOf = (field: 'links' | 'flappingLinks'): [number, readonly TroubledLink[]][] =>
+    Array.from(view.reports, ([id, report]) => [id, report[field] ?? []])
   return [
-    ...linkFindings(
-      view,
-      new Map([...ownLinks, ...Array.from(view.reports, ([id, { links }]) => [id, links] as const)]),
-    ),
+    ...hostFindings(view),
+    ...linkFindings(view, new Map([...ownLinks, ...linksOf('links')]), 'is down'),
+    ...linkFindings(view, new Map(linksOf('flappingLinks')), 'has failed repeatedly in the last minutes'),
     ...faultyRingFindings(view),
     ...settingFindings(view),
     ...fileFindings(view),
@@ -28,7 +29,21 @@ export function reportFindings(view: ClusterView, ownLinks: ReadonlyMap<number, 
   ]
 }
 
-function linkFindings(view: ClusterView, links: ReadonlyMap<number, readonly TroubledLink[]>): Finding[] {
+function hostFindings(view: ClusterView): Finding[] {
+  const all = [...view.reports].flatMap(([id, { faults = [] }]) => faults.map(fault => ({ id, ...fault })))
+  return Array.from(nodesByText(all.map(({ id, summary }) => [id, summary])), ([text, nodeIds]) => {
+    const { status, kind, remedy, isShared } = all.find(({ summary }) => summary === text)!
+    const summary = isShared ? text : `on ${nodesOf(view, nodeIds)}: ${text}`
+    return { status, kind, nodeIds: isShared ? [] : nodeIds, summary, remedy }
+  })
+}
+
+/** `fault` describes a link that has no figure for its loss. */
+function linkFindings(
+  view: ClusterView,
+  links: ReadonlyMap<number, readonly TroubledLink[]>,
+  fault: string,
+): Finding[] {
   // Both ends report one fault. A frozen node answers no ping, which says nothing about its links.
   const pairs = new Map<string, { ends: readonly [number, number]; link: number; loss: number | undefined }>()
   for (const [from, troubled] of links) {
@@ -50,7 +65,7 @@ function linkFindings(view: ClusterView, links: ReadonlyMap<number, readonly Tro
     const group = of(common)
     const others = group.flatMap(one => one.ends.filter(nodeId => nodeId !== common))
     const percent = Math.round(Math.max(...group.map(one => one.loss ?? 0)) / 10)
-    const state = loss === undefined ? 'is down' : `loses ${wordFor(group, '', 'up to ')}${percent} % of its pings`
+    const state = loss === undefined ? fault : `loses ${wordFor(group, '', 'up to ')}${percent} % of its pings`
     findings.push({
       status: 'warning',
       kind: 'link',

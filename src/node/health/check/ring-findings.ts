@@ -5,14 +5,16 @@ import { formingSentence } from '../../../runtime/observe/explain-membership.js'
 import { explainMtu, type MtuReport } from '../../../runtime/observe/explain-mtu.js'
 import { DEVICE_FAULTS } from '../../../runtime/observe/explain-quorum.js'
 import { EXPLAIN_MTU } from '../../../runtime/observe/keys.js'
+import { explainUnknownSenders } from '../../../runtime/observe/refused-packets.js'
 import { ringStallText } from '../../../runtime/observe/ring-stall.js'
 import { sicknessSentence } from '../../../runtime/observe/sickness.js'
 import type { PartitionFacts } from '../explain/quorum.js'
-import { type ExplainSession, readJsonStat } from '../explain/session.js'
+import { type ExplainSession, readJsonStat, recentRefusals } from '../explain/session.js'
 import { readClearText } from '../explain/topics.js'
-import { type ClusterView, nodesOf, withoutArbiter, wordFor } from './cluster-view.js'
+import { arbiterHosts, type ClusterView, nodesOf, withoutArbiter, wordFor } from './cluster-view.js'
 import type { Finding } from './findings.js'
 
+const SENDERS_NAMED = 4
 export const SEE_MEMBERSHIP = 'run corosync-explain membership'
 
 export async function ringFindings(session: ExplainSession, view: ClusterView): Promise<readonly Finding[]> {
@@ -21,7 +23,9 @@ export async function ringFindings(session: ExplainSession, view: ClusterView): 
   return [
     ...(await stallFindings(session, view)),
     ...(quorum === undefined ? [] : [...quorumFindings(quorum), ...deviceFindings(view, quorum)]),
+    ...(await arbiterFindings(session, view)),
     ...missing,
+    ...(await refusalFindings(session, view)),
     ...(quorum === undefined || missing.length > 0 ? [] : voteFindings(quorum)),
     ...(await sickFindings(session)),
     ...(await clearTextFindings(session)),
@@ -91,6 +95,25 @@ function deviceFindings(view: ClusterView, { votes, memberVotes }: PartitionFact
   ]
 }
 
+async function arbiterFindings(session: ExplainSession, view: ClusterView): Promise<Finding[]> {
+  const nodeIds = await arbiterHosts(session, view)
+  if (nodeIds.length === 0) return []
+  const summary = `corosync-qnetd runs on ${nodesOf(view, nodeIds)}, so the quorum device fails together with that host`
+  return [
+    { status: 'warning', kind: 'quorum_device', nodeIds, summary, remedy: 'move it to a host outside the cluster' },
+  ]
+}
+
+/** With a nodelist, a node whose packets are refused is missing, and other senders do not matter. */
+async function refusalFindings(session: ExplainSession, { listed }: ClusterView): Promise<Finding[]> {
+  const refused = listed.length > 0 ? [] : (await recentRefusals(session)).filter(({ accepted }) => !accepted)
+  if (refused.length === 0) return []
+  const senders = [...new Set(refused.map(({ from }) => from))].slice(0, SENDERS_NAMED)
+  const summary = `this node refuses packets from ${senders.join(', ')}`
+  const remedy = explainUnknownSenders(refused, false, session.wording).summary.replace(/\.$/, '')
+  return [{ status: 'warning', kind: 'node_missing', nodeIds: [], summary, remedy }]
+}
+
 /** Votes that differ from the configuration, although no node is missing. */
 function voteFindings({ votes, memberVotes }: PartitionFacts): Finding[] {
   if (votes === undefined) return []
@@ -101,7 +124,7 @@ function voteFindings({ votes, memberVotes }: PartitionFacts): Finding[] {
   return [{ status: 'warning', kind: 'votes', nodeIds: [], summary, remedy: `${remedy} ${possible}` }]
 }
 
-async function missingNodes({ cmap }: ExplainSession, view: ClusterView): Promise<Finding[]> {
+async function missingNodes({ cmap, wording }: ExplainSession, view: ClusterView): Promise<Finding[]> {
   const { listed, known, members } = view
   const missing = (nodeIds: readonly number[], summary: string, remedy: string): Finding => ({
     status: 'warning',
@@ -113,9 +136,13 @@ async function missingNodes({ cmap }: ExplainSession, view: ClusterView): Promis
   if (listed.length > 0) {
     const absent = listed.map(({ nodeId }) => nodeId).filter(nodeId => !members.includes(nodeId))
     const unlisted = members.filter(nodeId => !listed.some(node => node.nodeId === nodeId))
-    const findings = absent.map(nodeId =>
-      missing([nodeId], `${nodesOf(view, [nodeId])} is missing`, `run corosync-explain why-not-joining ${nodeId}`),
-    )
+    // Only corosync-node has that command, and it needs a majority.
+    const canReplace = !wording.hasConfigKeys && 2 * absent.length < listed.length
+    const findings = absent.map(nodeId => {
+      const replace = canReplace ? `; if its host is lost, run corosync-services node replace ${nodeId} NEW_HOST` : ''
+      const remedy = `run corosync-explain why-not-joining ${nodeId}${replace}`
+      return missing([nodeId], `${nodesOf(view, [nodeId])} is missing`, remedy)
+    })
     if (unlisted.length === 0) return findings
     const summary = `${nodesOf(view, unlisted)} ${wordFor(unlisted, 'is', 'are')} in the ring, but not in the node list`
     const remedy = 'make the nodelists equal, and run corosync-cfgtool -R'

@@ -17,6 +17,8 @@ export interface StopVerdict {
   readonly majority: 'kept' | 'lost' | 'unknown'
   /** Set unless the majority is kept. */
   readonly reason?: string | undefined
+  /** Set if the majority is lost, but the service has never had a command, nor a client on the queried node. */
+  readonly isUnused?: boolean
 }
 
 export interface ServiceProblems {
@@ -69,8 +71,7 @@ export async function stoppedServiceFindings(session: ExplainSession, view: Clus
   const nodeIds = await nodesWithState(session)
   if (nodeIds.length === 0) return []
   const summary = `no coordination server runs, although there is a stored state on ${nodesOf(view, nodeIds)}`
-  const remedy =
-    'start the servers, or move services-* and marker-services-* out of the state directories if you no longer use them'
+  const remedy = 'start corosync-services there'
   return [{ status: 'critical', kind: 'services', nodeIds, summary, remedy }]
 }
 

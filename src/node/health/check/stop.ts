@@ -11,10 +11,21 @@ import type { NodelistEntry } from '../explain/listed-nodes.js'
 import type { PartitionFacts } from '../explain/quorum.js'
 import { ExplainError, type ExplainSession } from '../explain/session.js'
 import { uncoveredOf } from './application-findings.js'
-import { type ClusterView, knownNodes, nodesOf, readClusterView, withoutArbiter, wordFor } from './cluster-view.js'
+import {
+  arbiterHosts,
+  type ClusterView,
+  isNamedBy,
+  knownNodes,
+  nodesOf,
+  readClusterView,
+  withoutArbiter,
+  wordFor,
+} from './cluster-view.js'
 import { type Finding, type HealthResult, healthResult } from './findings.js'
 import { SEE_MEMBERSHIP } from './ring-findings.js'
 import { nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
+
+import { uncheckedText } from './unchecked.js'
 
 const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
 const KEEP_RUNNING = 'keep it running; corosync-explain health shows whether a fault is the cause'
@@ -28,7 +39,8 @@ export async function checkStop(
   const nodeId = findNode(await knownNodes(session), node, session.prefix)
   const [view, judged] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
   const applications = judged.filter(({ service }) => service.startsWith(REPLICA_PREFIX))
-  const verdicts = judged.filter(verdict => !applications.includes(verdict))
+  const unused = judged.filter(verdict => isUnusedEverywhere(view, verdict, nodeId))
+  const verdicts = judged.filter(verdict => !applications.includes(verdict) && !unused.includes(verdict))
   const { quorum, members, silent, stallMs } = view
   const without = `without ${nodesOf(view, [nodeId])}`
   const finding = (status: Finding['status'], kind: Finding['kind'], text: string, remedy: string): Finding => ({
@@ -83,16 +95,25 @@ export async function checkStop(
   }
   const isUnknown = 'the majority of the coordination services is unknown'
   if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
-  const unjudged = [...replicas].find(([name]) => !verdicts.some(({ service }) => service === name))
+  const unjudged = [...replicas].find(([name]) => !judged.some(({ service }) => service === name))
   if (unjudged !== undefined) {
     const remedy = `run this check beside one; the replicas are on ${nodesOf(view, unjudged[1])}`
     const text = `${isUnknown}, because no coordination server of 0.5.0 or later answers on this host`
     findings.push(finding('unknown', 'services', text, remedy))
   }
-  if (replicas.size === 0 && verdicts.length === 0 && (await nodesWithState(session)).length > 0) {
+  if (replicas.size === 0 && judged.length === applications.length && (await nodesWithState(session)).length > 0) {
     findings.push(finding('critical', 'services', 'the coordination services would be down, as now', KEEP_RUNNING))
   }
   const reliesOnDevice = lack === undefined && whyNoQuorum(view, quorum, others, false) !== undefined
+  if (reliesOnDevice && (await arbiterHosts(session, view)).includes(nodeId)) {
+    const text = `${nodesOf(view, others)} would lose quorum, because that host also runs corosync-qnetd`
+    findings.push(finding('critical', 'quorum_device', text, 'first move corosync-qnetd to a host outside the cluster'))
+  }
+  const sole = view.reports.get(nodeId)?.soleServices ?? []
+  if (sole.length > 0) {
+    const text = `no node could take over the ${wordFor(sole, 'service', 'services')} ${sole.join(', ')}`
+    findings.push(finding('critical', 'failover', text, 'keep it running, and run corosync-amf check'))
+  }
   const doubt = reliesOnDevice && findings.length === 0 ? await doubtOfDevice(session, view, others, began) : undefined
   if (doubt !== undefined) {
     const text = `quorum would depend on the quorum device, but ${doubt}`
@@ -101,11 +122,20 @@ export async function checkStop(
   const kept = [
     `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
     reliesOnDevice ? ' with the vote of the quorum device' : '',
-    verdicts.length > 0 ? ', and the coordination services would keep their majority' : '',
+    verdicts.length > 0 && unused.length === 0 ? ', and the coordination services would keep their majority' : '',
+    unused.length > 0 ? '; unused coordination services would wait for its return' : '',
     ...applications.map(({ service }) => `; ${service} would keep its majority`),
   ]
   const names = applications.map(({ service }) => service)
-  return healthResult(findings, `${without}, ${kept.join('')}`, await uncoveredOf(session, services.uncovered, names))
+  const why = `${without}, ${kept.join('')}. ${await uncheckedText(session, view, 'other faults (run plain health)')}`
+  return healthResult(findings, why, await uncoveredOf(session, services.uncovered, names))
+}
+
+/** Each node knows only its own clients. Those of the stopping node count if it reports them. */
+function isUnusedEverywhere(view: ClusterView, { service, isUnused }: StopVerdict, stopping: number): boolean {
+  const hasNoClient = (nodeId: number): boolean =>
+    nodeId === view.localNodeId || (view.reports.get(nodeId)?.unusedServices?.includes(service) ?? nodeId === stopping)
+  return isUnused === true && view.members.every(hasNoClient)
 }
 
 /** The remaining voters with an unwritable folder, unless the others are a majority. A stop causes an election. */
@@ -127,10 +157,8 @@ function haveOtherQuorumSettings({ reports }: ClusterView): boolean {
 
 /** A number is an id; other text is a name or an address. */
 function findNode(known: readonly NodelistEntry[], node: number | string, prefix: string): number {
-  const matches = ({ nodeId, name, addresses }: NodelistEntry): boolean =>
-    typeof node === 'number'
-      ? nodeId === node
-      : [name, ...addresses].some(one => one?.toLowerCase() === node.toLowerCase())
+  const matches = (entry: NodelistEntry): boolean =>
+    typeof node === 'number' ? entry.nodeId === node : isNamedBy(entry, node)
   const [found, second] = known.filter(matches)
   if (found !== undefined && second === undefined) return found.nodeId
   const all = nodesOf(

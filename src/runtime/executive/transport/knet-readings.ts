@@ -9,13 +9,14 @@ import type { ListedRefusal, MeasuredLink } from './transport.js'
 export function linkReadings(endpoint: KnetEndpoint, ownNodeId: number): MeasuredLink[] {
   const others = endpoint.hosts().filter(host => host.nodeId !== ownNodeId)
   return others.flatMap(({ nodeId, links }) =>
-    links.map(({ link, connected, down, avoided, avoidedLoss, pings, mtu, blackHoleMtu = 0, stats }) => ({
+    links.map(({ link, connected, down, failedAt, avoided, avoidedLoss, pings, mtu, blackHoleMtu = 0, stats }) => ({
       nodeId,
       link,
       connected,
       pings,
       pongs: stats.rx_pong_packets,
       down,
+      failedAt,
       avoided,
       avoidedLoss,
       loss: stats.loss_between_outages,

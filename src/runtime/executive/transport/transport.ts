@@ -49,7 +49,7 @@ export interface ListedRefusal extends KnetRefusal {
 }
 
 /** A link's measurements. `loss` is used to explain membership changes, so it excludes outages. */
-export interface MeasuredLink extends LinkReading, Pick<KnetLinkView, 'avoided' | 'avoidedLoss'> {
+export interface MeasuredLink extends LinkReading, Pick<KnetLinkView, 'avoided' | 'avoidedLoss' | 'failedAt'> {
   /** The ping loss in thousandths, as shown to users and monitoring. It is 1000 while the link is down. */
   readonly shownLoss: number
   /** The link drops IP packets above this size without an ICMP error; 0 or absent if it is not known to. */
