@@ -24,7 +24,8 @@ async function openAndProbe(nodeId: number): Promise<readonly StopVerdict[]> {
       (await completeStatus(cluster)).find(({ storage }) => storage === 'unknown')?.service
     // The verdict on a replica without the state says why it has none.
     await untilReady(lacking, { waitMs: OPEN_MS }).catch(() => {})
-    return await findStopVerdicts(cluster, nodeId)
+    // This process cannot see whether the others on its host use a service.
+    return (await findStopVerdicts(cluster, nodeId)).map(verdict => ({ ...verdict, isUnused: false }))
   } finally {
     await cluster.close()
   }

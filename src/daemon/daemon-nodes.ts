@@ -107,7 +107,7 @@ export class DaemonNodes {
   }
 
   async #inspectFailover(nodeId: number): ReturnType<NonNullable<NodeParts['inspectFailover']>> {
-    if (this.#agent === undefined) return {}
+    if (this.#agent === undefined) return { soleServices: [] }
     try {
       const { metrics } = await this.availabilityReport()
       return {

@@ -88,7 +88,7 @@ function hasSameNodelist(a: Configuration['given'], b: Configuration['given']): 
 /** corosync-qdevice keeps voting for about 16 s after it has lost corosync-qnetd, so its vote proves little. */
 async function inspectArbiter(
   values: ReadonlyMap<string, MapValue>,
-): Promise<Pick<HostInspection, 'reachesArbiter' | 'hostsArbiter'>> {
+): Promise<Pick<HostInspection, 'reachesArbiter' | 'arbiterAddress' | 'hostsArbiter'>> {
   const text = (name: string): string => String(values.get(`quorum.device.${name}`)?.value ?? '')
   if (text('model') !== 'net' || text('net.host') === '') return {}
   const family = Number(text('net.force_ip_version'))
@@ -104,6 +104,7 @@ async function inspectArbiter(
   if (address === undefined) return { reachesArbiter: false }
   return {
     reachesArbiter: true,
+    arbiterAddress: address,
     hostsArbiter: isLoopbackAddress(address) || (await isOnHost(address).catch(() => false)),
   }
 }

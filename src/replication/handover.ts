@@ -8,6 +8,8 @@ const POLL_MS = 5
 const ROTATION_MS = 2000
 /** The longest wait for the commit of the entries in the log. A majority of the disks may hang. */
 const COMMIT_MS = 500
+/** The share of the time limit that a returning voter gets. The rest is for the departure and the last snapshot. */
+const RETURN_SHARE = 3 / 4
 
 /**
  * The outcome of a handover. `last`: no other replica has this memory-only state, or too few have this durable one.
@@ -88,10 +90,14 @@ function* waitForCommits(replica: MajorityControl, options: HandoverOptions, dea
 function* waitForReceivers(replica: MajorityControl, options: HandoverOptions, deadline: number): HandoverSteps<void> {
   const waitMs = replica.status.missingVoters.length > 0 ? options.absentMs : 0
   let absentUntil = options.now() + waitMs
+  const returnUntil = options.now() + RETURN_SHARE * options.timeoutMs
   let probe: (() => boolean) | undefined
   for (let now = options.now(); now < deadline; now = options.now()) {
     const { handover } = replica
-    if (handover === 'done' || (handover === 'last' && (waitMs === 0 || probe?.()))) return
+    // For example, 1 has restarted with a new disk, and needs 2 s after it joins the ring to open its replica. If 2
+    // closed meanwhile and lost its disk too, 3 would have the only copy.
+    const isAwaited = /* rule: returning-voter-is-awaited */ replica.hasReturningVoter && now < returnUntil
+    if (handover === 'done' || (handover === 'last' && (waitMs === 0 || (!isAwaited && probe?.())))) return
     if (handover === 'busy') {
       absentUntil = now + waitMs
       probe = undefined

@@ -166,7 +166,9 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
       '2',
     )
   })
+})
 
+describe('the facts of each host in corosync-explain health', { skip: interopSkip() }, () => {
   it('lets a node of a pair stop until a client uses the coordination services', async t => {
     const site = await ShellSite.form(2, { quorum: 'two_node: 1' })
     t.after(() => site.cluster.down())

@@ -48,7 +48,7 @@ export async function probeVoters(replica: ProbedReplica, mayWrite: boolean): Pr
     const silent = neededVoters(algorithm.voters ?? [], serving)
     if (silent.length === 0) return pendingChange(control, listed())
     if (silent.every(node => hung.includes(node))) return hangsOn(silent)
-    const cause = 'a process is frozen, or a disk hangs'
+    const cause = 'a process may be frozen, a disk may hang, or a host may be off'
     return `${nodesInWords(silent)} did not confirm a write within ${VOTER_PROBE_MS} ms: ${cause}`
   })
 }

@@ -248,6 +248,8 @@ export interface MajorityControl {
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */
   finalize(): void
   readonly handover: HandoverState
+  /** True if a voter that had a replica has rejoined the ring, and has none yet. */
+  readonly hasReturningVoter: boolean
   /** The long operation that is in progress, if any. */
   readonly activity: TransferPhase | 'loading' | 'restoring' | undefined
   /** The ring lacks a majority of the voters. */

@@ -452,11 +452,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const isJoining = (member: Member): boolean =>
       !includesMember(group.members, member) && !includesMember(this.#nonReplicas, member)
     if (handover !== 'last') return handover
-    // For example, 1 has restarted with a new disk, and needs 2 s after it joins the ring to open its replica. If 2
-    // closed meanwhile and lost its disk too, 3 would have the only copy.
-    // rule: returning-voter-is-awaited
-    if (this.voters.some(voter => this.#hasLeftRing.get(voter) && this.#ringNodes.includes(voter))) return 'busy'
     return this.#everyone.some(isJoining) || this.#group.holdsBackMembers ? 'busy' : handover
+  }
+
+  get hasReturningVoter(): boolean {
+    return this.voters.some(voter => this.#hasLeftRing.get(voter) && this.#ringNodes.includes(voter))
   }
 
   get isPartitioned(): boolean {

@@ -45,7 +45,7 @@ const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 
 /** The facts that the main thread has gathered on the host. */
 export interface HostInspection
-  extends Pick<MemberReport, 'faults' | 'hostsArbiter' | 'unusedServices' | 'soleServices'> {
+  extends Pick<MemberReport, 'faults' | 'arbiterAddress' | 'hostsArbiter' | 'unusedServices' | 'soleServices'> {
   /** The values that a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
@@ -136,12 +136,14 @@ export class NodeReporter implements Reporter {
         .slice(0, FAULTS_MAX)
         .map(fault => ({ ...fault, summary: fault.summary.slice(0, PROBLEM_LENGTH_MAX) })),
       flappingLinks: this.#flappingLinks().slice(0, FLAPPING_LINKS_MAX),
+      arbiterAddress: this.#inspection?.arbiterAddress,
       hostsArbiter: this.#inspection?.hostsArbiter,
       unusedServices: this.#inspection?.unusedServices,
       soleServices: this.#inspection?.soleServices?.slice(0, FAULTS_MAX).map(name => name.slice(0, TEXT_LENGTH_MAX)),
     }
     const text = asciiJson(report)
-    return text.length <= REPORT_LENGTH_MAX ? text : asciiJson({ ...report, settings: undefined })
+    if (text.length <= REPORT_LENGTH_MAX) return text
+    return asciiJson({ ...report, settings: undefined, faults: report.faults?.slice(0, 1) })
   }
 
   #troubledLinks(): readonly TroubledLink[] {

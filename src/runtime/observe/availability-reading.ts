@@ -62,10 +62,10 @@ export function availabilityFaults(reading: AvailabilityReading | undefined): re
   ]
 }
 
-export function soleServicesOf(reading: AvailabilityReading | undefined, nodeId: number): readonly string[] {
-  return typeof reading === 'object'
-    ? reading.services.flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
-    : []
+/** Undefined if the state of the services is unknown. */
+export function soleServicesOf(reading: AvailabilityReading | undefined, nodeId: number): string[] | undefined {
+  if (reading === 'unknown') return undefined
+  return (reading?.services ?? []).flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
 }
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]

@@ -27,11 +27,13 @@ export interface MemberReport {
   readonly faults?: readonly HostFault[] | undefined
   /** The knet links to members that are up, but have failed repeatedly in the last minutes. */
   readonly flappingLinks?: readonly TroubledLink[] | undefined
+  /** The address at which this host has reached corosync-qnetd. */
+  readonly arbiterAddress?: string | undefined
   /** True if corosync-qnetd has an address of this host. */
   readonly hostsArbiter?: boolean | undefined
   /** The coordination services that have no data, and have had no client on this host. */
   readonly unusedServices?: readonly string[] | undefined
-  /** The services that fail over, run on this node, and could run on no other one now. */
+  /** The services that fail over, run on this node, and could run on no other one now. Absent if unknown. */
   readonly soleServices?: readonly string[] | undefined
 }
 
@@ -85,6 +87,7 @@ export function parseMemberReport(text: string): MemberReport | undefined {
     const { faults = [], flappingLinks = [], unusedServices = [], soleServices = [] } = report
     if (!faults.every(({ status }) => FAULT_STATUSES.includes(status))) return undefined
     const texts = [...Object.values(settings), ...problems, unwritableFolder, file.state]
+    texts.push(report.arbiterAddress ?? '')
     texts.push(...unusedServices, ...soleServices, ...faults.flatMap(one => [one.kind, one.summary, one.remedy]))
     if (file.state === 'differs')
       texts.push(...file.changes.flatMap(one => [one.name, one.inUse ?? '', one.inFile ?? '']))

@@ -24,7 +24,7 @@ describe('corosync-explain health', () => {
     const invalid = [['--unknown'], ['3'], ['--without'], ['--without='], ['--without=1', '--without=2'], ['--server=']]
     for (const args of [...invalid, ['-t', '0'], ['-t', 'x'], ['-t']]) {
       const { exit, stdout, stderr } = await runTool(explain, ['health', ...args])
-      assert.deepEqual([exit, stderr], [3, ''], `${args}`)
+      assert.deepEqual([exit, stderr], ['3', ''], `${args}`)
       assert.match(stdout, /^UNKNOWN: the check failed: [^\n]*--help\.\n$/)
     }
   })

@@ -18,7 +18,9 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('integration/node/restarts', {
-    'opens its replica late': [['a voter closes before a returning one is ready', skip('returning-voter-is-awaited')]],
+    'opens its replica late': [
+      ['a voter closes before a returning one is ready', set('returning-voter-is-awaited', 'false')],
+    ],
   }),
   ...caughtIn('integration/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],

@@ -28,6 +28,19 @@ describe('a handover before a last snapshot', () => {
   })
 })
 
+describe('a handover while a voter is back in the ring without its replica', () => {
+  it('waits for three quarters of its time, and still reports that it was the last', () => {
+    let now = 0
+    const status = { isDurable: true, missingVoters: [1] }
+    const replica = { handover: 'last', hasReturningVoter: true, hasDeparted: true, status, depart() {} }
+    const options = { now: () => now, timeoutMs: 8000, absentMs: 1000, startProbe: () => () => true }
+    const steps = handOver(replica as never, options)
+    let step = steps.next()
+    for (; !step.done; step = steps.next()) now += step.value
+    assert.deepEqual([step.value, now], ['last', 6000])
+  })
+})
+
 /** Returns when a handover ends, if the ring carries no message from `fromMs` until `untilMs`. A probe takes 10 ms. */
 function endMs(status: object, fromMs: number, untilMs: number): number {
   let now = 0

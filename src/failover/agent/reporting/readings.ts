@@ -3,6 +3,7 @@
 
 import { unfencedNodes } from '../../../engine/config/amf/fencing-declaration.js'
 import type { AvailabilityReading } from '../../../runtime/observe/availability-reading.js'
+import { planAssignments } from '../../manager/assignment.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { possibleCopiesOf } from '../../manager/copies/run-state.js'
 import { unstoppableCopiesOf } from '../../manager/copies/unstoppable.js'
@@ -12,7 +13,7 @@ import { fenceTestsOf } from '../../manager/fence-tests.js'
 import { isLost } from '../../manager/fencing.js'
 import { fitnessProblemOf } from '../../manager/fitness.js'
 import { AmfManager } from '../../manager/manager.js'
-import { type CatalogInstance, type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
+import { type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
 import type { AmfService } from '../manager-service.js'
 
 type ObservedService = Pick<AmfService, 'manager' | 'isActive' | 'listen'> & {
@@ -47,13 +48,14 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
   if (context === undefined) return undefined
   if (!service.isActive) return 'unknown'
   const { catalog, state } = context
+  const sole = soleNodes(context)
   return {
     services: Array.from(catalog.instances.values(), instance => ({
       name: instance.instance.name,
       application: nameInDn(applicationDnOf(instance.dn)),
       ...serviceHealthOf(context, instance),
       activeOn: [...new Set(unitsWith(context, instance.dn, 'active').map(({ unit }) => unit.node))],
-      onlyOn: soleNodeOf(context, instance),
+      onlyOn: sole.get(instance.dn),
       failures: counts.get(instance.groupDn) ?? 0,
     })),
     nodes: Array.from(catalog.nodes, ([dn, { name }]) => ({
@@ -71,17 +73,31 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
   }
 }
 
-/** In maintenance mode, nothing takes over. */
-function soleNodeOf(context: ManagerContext, { dn, groupDn }: CatalogInstance): number | undefined {
-  const active = unitsWith(context, dn, 'active')
-  const isSpare = (unit: CatalogUnit): boolean =>
+/** By the distinguished name of each instance, the node without which it would be active nowhere. */
+function soleNodes(context: ManagerContext): ReadonlyMap<string, number | undefined> {
+  const sole = new Map<string, number | undefined>()
+  // In maintenance mode, nothing takes over.
+  const isAble = (unit: CatalogUnit): boolean =>
     !context.isHeld(unit) &&
     context.isFit(unit) &&
     context.adminOf(...unit.around) === 'unlocked' &&
     fitnessProblemOf(context, unit) === undefined
-  const able = [...active, ...context.catalog.groups.get(groupDn)!.units.filter(isSpare)]
-  const [first] = active
-  return first && able.every(({ nodeDn }) => nodeDn === first.nodeDn) ? context.node(first).owner?.nodeId : undefined
+  for (const { dn, group, units, instances } of context.catalog.groups.values()) {
+    const plan = context.state.plans.get(dn) ?? []
+    const running = instances.filter(instance => unitsWith(context, instance.dn, 'active').length > 0)
+    const models = running.map(({ instance }) => instance)
+    for (const unit of new Map(units.map(each => [each.nodeDn, each])).values()) {
+      const isElsewhere = ({ nodeDn }: CatalogUnit): boolean => nodeDn !== unit.nodeDn
+      const leaving = running.filter(instance => !unitsWith(context, instance.dn, 'active').some(isElsewhere))
+      if (leaving.length === 0) continue
+      const others = new Set(units.filter(each => isElsewhere(each) && isAble(each)).map(each => each.unit.name))
+      const next = planAssignments(group, models, others, plan)
+      const placed = new Set(next.flatMap(({ instance, role }) => (role === 'active' ? instance : [])))
+      for (const each of leaving)
+        if (!placed.has(each.instance.name)) sole.set(each.dn, context.node(unit).owner?.nodeId)
+    }
+  }
+  return sole
 }
 
 function hasCopy(context: ManagerContext, unit: CatalogUnit): boolean {

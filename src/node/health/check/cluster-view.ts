@@ -106,8 +106,9 @@ export async function arbiterHosts(
   const text = async (key: string): Promise<string> => `${(await cmap.get(`quorum.device.${key}`))?.value ?? ''}`
   const host = (await text('model')) === 'net' ? await text('net.host') : ''
   if (host === '') return []
+  const places = [host, ...[...reports.values()].flatMap(({ arbiterAddress }) => arbiterAddress ?? [])]
   return known
-    .filter(node => reports.get(node.nodeId)?.hostsArbiter || isNamedBy(node, host))
+    .filter(node => reports.get(node.nodeId)?.hostsArbiter || places.some(place => isNamedBy(node, place)))
     .map(({ nodeId }) => nodeId)
 }
 

@@ -41,7 +41,8 @@ async function stallFindings({ stats, wording }: ExplainSession, view: ClusterVi
   if (silent.length > 0) {
     const guess = `${wordFor(silent, 'it', 'they')} may be frozen, overloaded or partitioned`
     const summary = `${nodesOf(view, silent)} did not answer; ${guess}`
-    const status = stall === undefined ? 'warning' : 'critical'
+    // Between two attempts to form a ring, no stall shows.
+    const status = stall === undefined && 2 * silent.length < view.members.length ? 'warning' : 'critical'
     findings.push({ status, kind: 'node_silent', nodeIds: silent, summary, remedy: SEE_MEMBERSHIP })
   }
   if (stall !== undefined) {

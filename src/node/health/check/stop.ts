@@ -109,7 +109,12 @@ export async function checkStop(
     const text = `${nodesOf(view, others)} would lose quorum, because that host also runs corosync-qnetd`
     findings.push(finding('critical', 'quorum_device', text, 'first move corosync-qnetd to a host outside the cluster'))
   }
-  const sole = view.reports.get(nodeId)?.soleServices ?? []
+  const report = view.reports.get(nodeId)
+  const sole = report?.soleServices ?? []
+  if (report?.faults !== undefined && report.file.state !== 'none' && report.soleServices === undefined) {
+    const text = 'the services that fail over might stop, because that node did not report them'
+    findings.push(finding('unknown', 'failover', text, 'keep it running, and run corosync-amf check'))
+  }
   if (sole.length > 0) {
     const text = `no node could take over the ${wordFor(sole, 'service', 'services')} ${sole.join(', ')}`
     findings.push(finding('critical', 'failover', text, 'keep it running, and run corosync-amf check'))
@@ -127,7 +132,9 @@ export async function checkStop(
     ...applications.map(({ service }) => `; ${service} would keep its majority`),
   ]
   const names = applications.map(({ service }) => service)
-  const why = `${without}, ${kept.join('')}. ${await uncheckedText(session, view, 'other faults (run plain health)')}`
+  const arbiter = reliesOnDevice && report?.hostsArbiter === undefined ? 'whether that host runs corosync-qnetd; ' : ''
+  const unchecked = await uncheckedText(session, view, `${arbiter}other faults (run plain health)`)
+  const why = `${without}, ${kept.join('')}. ${unchecked}`
   return healthResult(findings, why, await uncoveredOf(session, services.uncovered, names))
 }
 
