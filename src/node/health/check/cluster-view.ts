@@ -108,11 +108,11 @@ export async function arbiterHosts(
   if (host === '') return []
   const places = [host, ...[...reports.values()].flatMap(({ arbiterAddress }) => arbiterAddress ?? [])]
   return known
-    .filter(node => reports.get(node.nodeId)?.hostsArbiter || places.some(place => isNamedBy(node, place)))
+    .filter(node => reports.get(node.nodeId)?.hostsArbiter || places.some(place => hasNameOrAddress(node, place)))
     .map(({ nodeId }) => nodeId)
 }
 
-export function isNamedBy({ name, addresses }: NodelistEntry, text: string): boolean {
+export function hasNameOrAddress({ name, addresses }: NodelistEntry, text: string): boolean {
   return [name, ...addresses].some(one => one?.toLowerCase() === text.toLowerCase())
 }
 

@@ -14,7 +14,7 @@ import { uncoveredOf } from './application-findings.js'
 import {
   arbiterHosts,
   type ClusterView,
-  isNamedBy,
+  hasNameOrAddress,
   knownNodes,
   nodesOf,
   readClusterView,
@@ -165,7 +165,7 @@ function haveOtherQuorumSettings({ reports }: ClusterView): boolean {
 /** A number is an id; other text is a name or an address. */
 function findNode(known: readonly NodelistEntry[], node: number | string, prefix: string): number {
   const matches = (entry: NodelistEntry): boolean =>
-    typeof node === 'number' ? entry.nodeId === node : isNamedBy(entry, node)
+    typeof node === 'number' ? entry.nodeId === node : hasNameOrAddress(entry, node)
   const [found, second] = known.filter(matches)
   if (found !== undefined && second === undefined) return found.nodeId
   const all = nodesOf(

@@ -73,7 +73,7 @@ describe('the stop checks', () => {
       const apps = await openAll([1, 2, 3], options)
       await ready(1)
       assert.deepEqual(await checkRestart(1), PASSED)
-      assert.match((await health(1, 2)).text, /^OK: .*replica:seats would keep its majority\.$/)
+      assert.match((await health(1, 2)).text, /^OK: .*replica:seats would keep its majority\. Not checked: [^\n]*$/)
       assert.match((await health(1)).text, /^OK: .*replica:seats is ready\.$/)
       await run(apps[2].replica.close())
       assert.match((await checkRestart(1)).reasons.join(), /^replica:seats: node 3 must \w+ the state before/)
