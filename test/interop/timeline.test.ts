@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, before, beforeEach, describe, it } from 'node:test'
 import { timelineHead, writeTimeline } from '../../src/cli/sim/replay.js'
 import type { ScheduledFault } from '../../src/sim/faults.js'
 import { runScenario } from '../../src/sim/run.js'
@@ -232,6 +232,140 @@ describe("the simulator's HTML timeline of a partition and a merge", { skip, tim
     assert.deepEqual(page.complaints, [])
   })
 })
+
+/** A page expression that tells whether the middle of an element is on the screen, and not scrolled out of its panel. */
+function isSeen(element: string): string {
+  return `(element => {
+    const { left, top, width, height } = element.getBoundingClientRect()
+    return height > 0 && element.closest('.chart, .lines, .details')
+      .contains(document.elementFromPoint(left + width / 2, top + height / 2))
+  })(${element})`
+}
+
+const LINES = `[...document.querySelectorAll('.line')].filter(each => each.checkVisibility())`
+
+for (const [width, height] of [
+  [1280, 720],
+  [390, 844],
+] as const) {
+  describe(`the simulator's HTML timeline in a window of ${width} px`, { skip, timeout: DEADLINE_MS }, () => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-timeline-'))
+    let page: Chromium
+
+    before(async () => {
+      for (const nodes of [5, 16]) {
+        const scenario = generateScenario(44, { nodes, faults: ['partition'], engine: nodes === 5 ? 'node' : 'ring' })
+        const collector = new TimelineCollector(scenario.nodeIds)
+        const result = runScenario(scenario, { observe: collector.observe })
+        writeTimeline(join(folder, `${nodes}.html`), collector.finish(timelineHead(result, [])))
+      }
+      page = await Chromium.start({ width, height })
+    })
+
+    beforeEach(() => page.open(join(folder, '5.html')))
+
+    after(async () => {
+      await page?.close()
+      rmSync(folder, { recursive: true, force: true })
+    })
+
+    async function clickOn(element: string) {
+      await page.evaluate(`${element}.scrollIntoView({ block: 'center' })`)
+      await page.frame()
+      const { x, y } = await page.evaluate<{ x: number; y: number }>(`${element}.getBoundingClientRect().toJSON()`)
+      await page.click(x + 8, y + 8)
+    }
+
+    async function filter(text: string) {
+      await clickOn(`document.querySelector('.story input')`)
+      for (const key of text) await page.press(key)
+    }
+
+    it('shows only the lines that match the filter, and all lines once it is empty', async () => {
+      const all = await page.evaluate<number>(`${LINES}.length`)
+      await filter('settled')
+      const lines = await page.evaluate<string[]>(`${LINES}.map(each => each.textContent)`)
+      assert.equal(lines.length, 1)
+      assert.match(lines[0]!, /settled/)
+      assert.equal(await page.evaluate(isSeen(`${LINES}[0]`)), true)
+      await page.evaluate(`{
+        const input = document.querySelector('.story input')
+        input.value = ''
+        input.dispatchEvent(new Event('input'))
+      }`)
+      assert.equal(await page.evaluate(`${LINES}.length`), all)
+    })
+
+    it('draws the side letters of overlapping partitions next to each other', async () => {
+      const letters = `[...document.querySelectorAll('.sidetext')].filter(each => ${isSeen('each')})
+        .map(each => each.textContent).sort().join('')`
+      // A partition that is too narrow for a letter of its own has none.
+      assert.equal(await page.evaluate(letters), width === 390 ? 'ABBCC' : 'AAAABBBCCC')
+      assert.deepEqual(await page.evaluate(OVERLAPS), [])
+      for (const key of 'nn') await page.press(key)
+      await page.press('Enter')
+      assert.equal(await page.evaluate(letters), 'AAAABBBCCC')
+      assert.deepEqual(await page.evaluate(OVERLAPS), [])
+      assert.equal(await page.evaluate(`document.documentElement.scrollWidth <= innerWidth`), true)
+    })
+
+    it('takes keys at once, and after a click on a button or a line', async () => {
+      const whole = await page.evaluate<number>(SHOWN)
+      await page.press('+')
+      assert.ok((await page.evaluate<number>(SHOWN)) < whole)
+      await clickOn(`document.querySelector('[aria-label="Zoom in"]')`)
+      await page.press('0')
+      assert.equal(await page.evaluate(SHOWN), whole)
+      await clickOn(`${LINES}[0]`)
+      await page.press('n')
+      assert.match(await page.evaluate(SELECTED), /^cluster, Partition/)
+    })
+
+    it('leaves their own keys to the filter, the buttons and the story', async () => {
+      const whole = await page.evaluate<number>(SHOWN)
+      await filter('n+')
+      assert.equal(await page.evaluate(`document.querySelector('.story input').value`), 'n+')
+      assert.deepEqual([await page.evaluate(SELECTED), await page.evaluate(SHOWN)], [null, whole])
+      await page.open(join(folder, '5.html'))
+      await page.press('n')
+      await page.evaluate(`document.querySelector('[aria-label="Next fault"]').focus()`)
+      await page.press('Enter')
+      assert.match(await page.evaluate(SELECTED), /^cluster, Partition \{2 1 3\}/)
+      await clickOn(`${LINES}[0]`)
+      await page.press('ArrowDown')
+      assert.equal(await page.evaluate(`document.querySelector('.line.current').id`), 'line1')
+      assert.equal(await page.evaluate(`document.activeElement.className`), 'lines')
+    })
+
+    it('scrolls to the node of a selected line', async () => {
+      await page.open(join(folder, '16.html'))
+      await filter('starts')
+      for (const place of [-1, 0]) {
+        const name = `[...document.querySelectorAll('.lanename')].at(${place})`
+        const line = `${LINES}.find(each => each.querySelector('.who').textContent === ${name}.textContent)`
+        // On a narrow screen, the story is below the last lane.
+        if (width > 390 || place === 0) assert.equal(await page.evaluate(isSeen(name)), false)
+        await clickOn(line)
+        assert.equal(await page.evaluate(isSeen(name)), true)
+        assert.equal(await page.evaluate(isSeen(`document.querySelector('.selected')`)), true)
+      }
+    })
+
+    it('says in the details of a ring why it was formed', async () => {
+      const why = `[...document.querySelectorAll('dt')].find(each => each.textContent === 'why formed').nextSibling`
+      await clickOn(`document.querySelector('[data-lane="1"] [data-kind="operational"][data-ring="1.15"]')`)
+      assert.match(
+        await page.evaluate(`${why}.innerText`),
+        /^the token was lost .*; declares 2 3 4 failed: no consensus/,
+      )
+      await filter('operational in 1.19')
+      await clickOn(`${LINES}[0]`)
+      assert.equal(await page.evaluate(`${why}.innerText`), 'foreign message in operational state')
+      assert.equal(await page.evaluate(isSeen(why)), true)
+      assert.deepEqual(page.complaints, [])
+    })
+  })
+}
 
 describe("the simulator's HTML timeline of a run with many faults", { skip, timeout: DEADLINE_MS }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-timeline-'))

@@ -127,12 +127,13 @@ export class TimelineCollector {
       case 'started':
         node.installed = -1
         node.enter(time, 'gather')
+        node.addCause('the node started')
         this.#mark('start', time, lane, 'starts', `Incarnation ${event.incarnation} starts.`)
         break
       case 'ended': {
         this.#goesOn(time, lane)
         node.enter(time, 'down')
-        node.installed = -1
+        node.install(-1)
         const crashed = event.how === 'crashed'
         const damage = this.#damage === '' ? '' : `; ${this.#damage}`
         const detail = crashed ? `The process is killed abruptly${damage}.` : 'The node leaves the ring cleanly.'
@@ -176,13 +177,14 @@ export class TimelineCollector {
     )
     // Close the phase before updating `installed`, because it belongs to the previous ring.
     node.enter(time, 'synchronising')
-    node.installed = ring
+    node.install(ring)
     node.note(noteText(time, changeText(change)))
   }
 
   #totem(time: number, lane: number, node: Lane, event: TotemEvent): void {
     switch (event.kind) {
       case 'gatherEntered':
+        if (node.isInRing) node.addCause(gatherText(event.reason))
         if (node.kind !== 'gather') node.enter(time, 'gather')
         node.note(noteText(time, gatherText(event.reason)))
         return
@@ -201,6 +203,7 @@ export class TimelineCollector {
         const text = declared ?? token
         if (text === undefined) return
         node.note(noteText(time, text))
+        if (declared !== undefined && event.kind !== 'deathNoticeRejected') node.addCause(declared)
         if (declared !== undefined) this.#mark('declared', time, lane, declarationLabel(event), capitalised(text))
         else if (event.kind === 'tokenLost') this.#mark('tokenLost', time, lane, 'token lost', capitalised(text))
       }
@@ -334,9 +337,16 @@ class Lane {
   #unnoted = 0
   /** The ring installed by the running incarnation; -1 when none. */
   installed = -1
+  /** Why the node has left the installed ring, and why it formed that ring. */
+  #nextCauses: string[] = []
+  #causes: readonly string[] = []
 
   get kind(): PhaseKind {
     return this.#kind
+  }
+
+  get isInRing(): boolean {
+    return this.#kind === 'synchronising' || this.#kind === 'operational'
   }
 
   get isFull(): boolean {
@@ -349,6 +359,17 @@ class Lane {
     if (time > this.#from) this.#close(time)
     this.#kind = this.#phases.length >= PHASES_MAX ? 'more' : kind
     this.#target = target
+  }
+
+  install(ring: number): void {
+    this.installed = ring
+    this.#causes = this.#nextCauses
+    this.#nextCauses = []
+  }
+
+  /** Adds a cause of the next ring. */
+  addCause(text: string): void {
+    if (this.#nextCauses.length < NOTES_MAX && !this.#nextCauses.includes(text)) this.#nextCauses.push(cut(text))
   }
 
   note(text: string): void {
@@ -364,7 +385,8 @@ class Lane {
   #close(time: number): void {
     const notes = this.#unnoted > 0 ? [...this.#notes, `and ${this.#unnoted} more`] : this.#notes
     const { installed: ring } = this
-    this.#phases.push({ kind: this.#kind, from: this.#from, to: time, ring, target: this.#target, notes })
+    const causes = this.isInRing ? this.#causes : []
+    this.#phases.push({ kind: this.#kind, from: this.#from, to: time, ring, target: this.#target, notes, causes })
     this.#from = time
     this.#notes = []
     this.#unnoted = 0

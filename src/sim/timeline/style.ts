@@ -77,6 +77,7 @@ export const STYLE = `
   }
 }
 * { box-sizing: border-box; }
+[hidden] { display: none !important; }
 html, body { height: 100%; }
 body {
   margin: 0; background: var(--page); color: var(--ink); display: flex; flex-direction: column;

@@ -26,6 +26,9 @@ const LAYOUT_PX = 900
 const NAME_LENGTH = 48
 /** The width of a packet bar. */
 const BAR_PX = 2
+/** The width and height of the letter that names a side of a partition, and the gap before it. */
+const SIDE_PX = 13
+const SIDE_GAP = 3
 
 const FILLS: Readonly<Record<Exclude<PhaseKind, 'operational' | 'synchronising' | 'down'>, string>> = {
   gather: 'url(#gather)',
@@ -49,9 +52,11 @@ export class Chart {
   readonly #model: Model
   readonly #scale: Scale
   readonly #clip = svg('rect', { y: 0 })
+  readonly #caption = svg('text', { x: 12, y: FAULTS_TOP + 12, class: 'soft' })
   readonly #axis: Layer
   readonly #washes: Layer
   readonly #over: Layer
+  readonly #sides: Layer
   readonly #faults: Layer
   readonly #lanes: LaneView[]
   /** The row in which each fault is drawn. */
@@ -76,11 +81,12 @@ export class Chart {
     this.#axis = new Layer(axis)
     this.#washes = new Layer(washes)
     this.#over = new Layer(over)
+    const sides = group({ 'aria-hidden': 'true' })
+    this.#sides = new Layer(sides)
     this.#faults = new Layer(faults)
     const backs = svg('g', { 'aria-hidden': 'true' })
-    const caption = svg('text', { x: 12, y: FAULTS_TOP + 12, class: 'soft' })
-    caption.textContent = 'faults'
-    backs.append(caption)
+    this.#caption.textContent = 'faults'
+    backs.append(this.#caption)
     this.#lanes = model.data.nodes.map((nodeId, lane) => {
       const back = svg('rect', { class: 'laneback', rx: 4 })
       const name = svg('text', { x: 12, class: 'lanename' })
@@ -114,6 +120,7 @@ export class Chart {
       faults,
       ...this.#lanes.map(lane => lane.group),
       over,
+      sides,
     )
   }
 
@@ -150,6 +157,7 @@ export class Chart {
   draw(): void {
     this.#drawAxis()
     this.#drawFaults()
+    this.#drawSides()
     this.#lanes.forEach((lane, index) => {
       this.#drawPhases(lane, index)
       this.#drawPackets(lane, index)
@@ -161,6 +169,12 @@ export class Chart {
   laneAt(y: number): number {
     if (y < this.#head) return -1
     return Math.min(Math.floor((y - this.#head) / (this.#laneHeight + LANE_GAP)), this.#lanes.length - 1)
+  }
+
+  /** Scrolls a lane into view, or the faults for lane -1. */
+  scrollTo(lane: number): void {
+    const element = this.#lanes[lane]?.back ?? this.#caption
+    element.scrollIntoView({ block: 'nearest' })
   }
 
   isPackets(lane: number, y: number): boolean {
@@ -258,7 +272,7 @@ export class Chart {
   /** Shades the lanes that the fault affects. */
   #wash(item: Item, x0: number, x1: number): void {
     const washes = this.#washes
-    const { lanes, sides, kind } = item.fault!
+    const { lanes, kind } = item.fault!
     const { id } = item
     for (const lane of lanes) {
       const y = this.#lanes[lane]!.top
@@ -274,17 +288,31 @@ export class Chart {
       ] as const) {
         washes.draw(`${id}${edge}${lane}`, 'line', { class: 'washedge', x1: x, x2: x, y1: y, y2: y + this.#laneHeight })
       }
-      const side = sides.findIndex(each => each.includes(lane))
-      if (side < 0 || x1 - x0 < 20) continue
-      const badge = { x: Math.max(x0, this.#scale.left) + 3, y: y + this.#laneHeight - 16 }
-      washes.draw(`${id}s${lane}`, 'rect', { class: 'side', ...badge, width: 13, height: 13, rx: 3 })
-      washes.text(`${id}t${lane}`, sideName(side), {
-        class: 'sidetext',
-        x: badge.x + 6.5,
-        y: badge.y + 10,
-        'text-anchor': 'middle',
-      })
     }
+  }
+
+  /** Names the sides of each partition in a column of its own, at the first free place within the partition. */
+  #drawSides(): void {
+    const layer = this.#sides
+    layer.begin()
+    let free = this.#scale.left
+    for (const item of this.#model.faults) {
+      const { sides } = item.fault!
+      if (sides.length === 0 || !this.#isVisible(item)) continue
+      const [x0, x1] = this.#extent(item, 3)
+      const x = Math.max(x0, free) + SIDE_GAP
+      if (x + SIDE_PX > Math.min(x1, this.#scale.right)) continue
+      free = x + SIDE_PX
+      for (const [side, lanes] of sides.entries()) {
+        for (const lane of lanes) {
+          const y = this.#lanes[lane]!.top + this.#laneHeight - SIDE_PX - SIDE_GAP
+          layer.draw(`${item.id}s${lane}`, 'rect', { class: 'side', x, y, width: SIDE_PX, height: SIDE_PX, rx: 3 })
+          const centre = { x: x + SIDE_PX / 2, y: y + 10, 'text-anchor': 'middle' }
+          layer.text(`${item.id}t${lane}`, sideName(side), { class: 'sidetext', ...centre })
+        }
+      }
+    }
+    layer.end()
   }
 
   /**

@@ -61,6 +61,8 @@ export interface Phase {
   readonly target: number
   /** Notes on events during the phase, such as gather reasons and failure declarations. */
   readonly notes: readonly string[]
+  /** While a ring is installed: why the node began to form it, and which nodes it declared failed on the way. */
+  readonly causes: readonly string[]
 }
 
 export interface FaultSpan {

@@ -24,9 +24,10 @@ const tip = new Tip()
 const story = new Story(model, (lane, time) => {
   const item = model.about(lane, time)
   if (item === undefined) return
-  select(item, { reveal: false, follow: false })
+  select(item, { reveal: false })
   chart.cursor = time
   reveal(time, time)
+  chart.scrollTo(lane)
   redraw()
 })
 const scroll = html('div', {
@@ -70,7 +71,7 @@ function layout(): void {
 
 // ---- selection ----
 
-function select(item: Item | undefined, how: { focus?: boolean; reveal?: boolean; follow?: boolean } = {}): void {
+function select(item: Item | undefined, how: { focus?: boolean; reveal?: boolean } = {}): void {
   chart.selected = item
   chart.cursor = item?.from
   if (item === undefined) details.clear()
@@ -120,11 +121,16 @@ function isEnd({ mark }: Item): boolean {
 
 // ---- keys ----
 
-scroll.addEventListener('keydown', event => {
-  if (event.ctrlKey || event.metaKey || event.altKey) return
-  if (!press(event.key, event.shiftKey)) return
-  event.preventDefault()
+addEventListener('keydown', event => {
+  if (event.ctrlKey || event.metaKey || event.altKey || isForControl(event)) return
+  if (press(event.key, event.shiftKey)) event.preventDefault()
 })
+
+/** Whether the focused control uses this key itself, as the story, its filter and the buttons do. */
+function isForControl({ target, key, defaultPrevented }: KeyboardEvent): boolean {
+  if (defaultPrevented || target instanceof HTMLInputElement) return true
+  return (key === 'Enter' || key === ' ') && target instanceof Element && target.matches('button, summary')
+}
 
 /** Handles a key press. Returns false for keys without a function. */
 function press(key: string, shift: boolean): boolean {
@@ -153,7 +159,7 @@ function press(key: string, shift: boolean): boolean {
     case 'Home':
     case 'End':
       if (selected !== undefined) move(model.end(selected, key === 'End'))
-      return true
+      return selected !== undefined
     case '+':
     case '=':
       zoomAtCentre(1 / ZOOM_STEP)
@@ -175,7 +181,7 @@ function press(key: string, shift: boolean): boolean {
     case 'Enter':
     case ' ':
       if (selected !== undefined) zoomTo(selected)
-      return true
+      return selected !== undefined
     case 'Escape':
       select(undefined)
       scroll.focus({ preventScroll: true })

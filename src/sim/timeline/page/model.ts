@@ -172,6 +172,7 @@ export class Model {
       return { title: capital(fault.label), ring: -1, rows, text: '', notes: sides }
     }
     const { kind, label, detail } = mark!
+    if (kind === 'transitional') rows.push(whyFormed(this.at(lane, from)!.phase!))
     const title = kind === 'violation' ? `Violation of ${label}` : MARK_TITLES[kind]
     return { title, ring: -1, rows, text: detail, notes: [] }
   }
@@ -184,6 +185,7 @@ export class Model {
     if (stands) {
       rows.push(['ring id', this.data.rings[ring]?.name ?? 'none'])
       rows.push(['members', this.data.rings[ring]?.members.join(' ') ?? ''])
+      rows.push(whyFormed(phase))
     } else if (kind !== 'down') {
       if (target >= 0) rows.push(['to form', this.ringText(target)])
       rows.push(['installed', ring < 0 ? 'no ring yet' : this.ringText(ring)])
@@ -194,6 +196,10 @@ export class Model {
 
 export function sideName(side: number): string {
   return String.fromCharCode(65 + side)
+}
+
+function whyFormed({ causes }: Phase): [string, string] {
+  return ['why formed', causes.length === 0 ? 'not recorded' : causes.join('; ')]
 }
 
 function capital(text: string): string {

@@ -101,7 +101,8 @@ export class Story {
       this.#elements[i]!.classList.add('within')
       this.#marked.push(this.#elements[i]!)
     }
-    const first = this.#marked[0] ?? this.#elements[Math.min(from, this.#elements.length - 1)]
+    const first =
+      this.#marked.find(element => !element.hidden) ?? this.#elements[Math.min(from, this.#elements.length - 1)]
     if (first !== undefined && (this.#current < 0 || !this.#marked.includes(this.#elements[this.#current]!))) {
       this.#setCurrent(this.#elements.indexOf(first))
     }
@@ -134,6 +135,11 @@ export class Story {
     element.classList.add('current')
     element.setAttribute('aria-selected', 'true')
     this.#list.setAttribute('aria-activedescendant', element.id)
+    this.#scrollTo(element)
+  }
+
+  #scrollTo(element: HTMLElement | undefined): void {
+    if (element === undefined || element.hidden) return
     const box = element.getBoundingClientRect()
     const list = this.#list.getBoundingClientRect()
     if (box.top < list.top + 20 || box.bottom > list.bottom - 20) {
@@ -156,5 +162,11 @@ export class Story {
       this.#elements[index]!.hidden =
         wanted !== '' && !`${this.#model.who(lane)} ${line}`.toLowerCase().includes(wanted)
     })
+    // A chunk outside the view keeps its last height, even if all its lines are hidden.
+    for (const chunk of this.#list.querySelectorAll<HTMLElement>('.chunk')) {
+      chunk.hidden = chunk.querySelector('.line:not([hidden])') === null
+    }
+    this.#list.scrollTop = 0
+    this.#scrollTo(this.#elements[this.#current])
   }
 }
