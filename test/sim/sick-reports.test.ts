@@ -199,6 +199,17 @@ describe('the explanations, compared with the injected faults,', () => {
     assert.equal(explain({ nodes: 3 }, [firewall], 12_000), 1)
   })
 
+  for (const [what, seed] of [
+    ['a delayed leave message of an earlier run', 112],
+    ['a delayed join of an earlier run', 672],
+    ['a node that sends no joins, because it has installed another ring', 906],
+    ['a third node that sends no joins while it forms another ring', 939],
+  ] as const) {
+    it(`name a cause that has happened for ${what} (seed ${seed})`, () => {
+      assert.deepEqual(runSeed(seed, {}, { explains: true }).violations, [])
+    })
+  }
+
   it('accuse no healthy node or network in random runs, and name the cause of most faults', () => {
     const all = new Counts()
     // Seed 1 has more faults than all of these together, and they are too short to be named.

@@ -14,7 +14,7 @@ export type Departure =
   | 'dismissed'
   /** The node's host has sent a death notice, or refuses packets as if the daemon's port were closed. */
   | 'ended'
-  /** A new daemon has started on the node, although the old one had not left the ring. */
+  /** A join came from another process of the node, although the member had not left the ring. */
   | 'restarted'
   /** The node is in the new ring too, but comes from another ring than this node, and nothing shows why. */
   | 'separated'
@@ -110,11 +110,13 @@ export function hasDeathNotice({ grounds }: Pick<MembershipRecord, 'grounds'>, n
   return grounds.some(({ kind, nodes }) => kind === 'deathNotice' && nodes?.includes(nodeId))
 }
 
-/** The members whose daemons were replaced during the change, except those that left cleanly. */
-export function restartedNodes({ grounds }: MembershipRecord): number[] {
-  const named = (kind: Ground['kind']): number[] =>
-    grounds.flatMap(ground => (ground.kind === kind && ground.nodes) || [])
-  return named('restarted').filter(nodeId => !named('leaves').includes(nodeId))
+/**
+ * Whether a node whose join came from another process is back in the ring, which confirms its restart. The join alone
+ * may be a delayed one. Example: 3 runs once without its ring id file, restarts with it, and rejoins. A join of the
+ * first run, with its higher ring number, then makes 1 and 2 drop the running node 3.
+ */
+export function isRestartConfirmed({ joined }: MembershipRecord, nodeId: number): boolean {
+  return joined.includes(nodeId)
 }
 
 /** Whether the node is at either end of a one-way connectivity failure. */

@@ -9,11 +9,11 @@ import {
   departureOf,
   doubleOf,
   hasDeathNotice,
+  isRestartConfirmed,
   lossOf,
   orderOf,
   pausedTooLong,
   refusalOf,
-  restartedNodes,
   tokenLost,
 } from './departure.js'
 import type { FormingRing, Ground, LinkFacts, MembershipRecord } from './membership-record.js'
@@ -24,7 +24,8 @@ import { nodes } from './words.js'
 export const LOSS_WORTH_TELLING = 50
 /** The summary names at most this many disconnected pairs of nodes; the evidence lists all. */
 const CUTS_NAMED = 3
-export const OR_NOT_RUNNING = 'or one of them was paused or not running'
+/** The other causes of missing joins. A node sends joins only while it looks for the members of its next ring. */
+export const OR_NOT_RUNNING = 'or one of them was paused, not running, or in another ring'
 
 /**
  * The text that follows the node name for each reason, in singular and plural. `departed` handles reasons that concern
@@ -100,7 +101,7 @@ export function membershipSentence(record: MembershipRecord, wording: Wording = 
         ? barredWords(record, [nodeId], wording)
         : how === 'killed'
           ? `killed by ${killerOf(record, nodeId)}`
-          : `${how} ${how === 'ended' && hasDeathNotice(record, nodeId)}`
+          : `${how} ${isProven(record, how, nodeId)}`
     const others = alike.get(key)
     if (others === undefined) alike.set(key, { how, who: [nodeId] })
     else others.who.push(nodeId)
@@ -110,9 +111,7 @@ export function membershipSentence(record: MembershipRecord, wording: Wording = 
   const fresh = joined.filter(nodeId => !left.includes(nodeId))
   if (back.length > 0) parts.push(`${nodes(back)} ${back.length === 1 ? 'is' : 'are'} back in the ring`)
   if (fresh.length > 0) parts.push(`${nodes(fresh)} ${fresh.length === 1 ? 'has' : 'have'} joined`)
-  const restarted = restartedNodes(record).filter(nodeId => !left.includes(nodeId))
-  if (restarted.length > 0) parts.push(departed(record, 'restarted', restarted))
-  const looping = record.crashLooping?.filter(nodeId => left.includes(nodeId) || restarted.includes(nodeId)) ?? []
+  const looping = record.crashLooping?.filter(nodeId => left.includes(nodeId)) ?? []
   if (looping.length > 0) parts.push(crashLoopWords(record, looping))
   const cuts = cutLines(record)
   if (parts.length === 0) {
@@ -122,13 +121,18 @@ export function membershipSentence(record: MembershipRecord, wording: Wording = 
   return parts.join('; ')
 }
 
+/** Whether a crash or a restart is reported as a fact. */
+function isProven(record: MembershipRecord, how: Departure, nodeId: number): boolean {
+  return how === 'ended' ? hasDeathNotice(record, nodeId) : how === 'restarted' && isRestartConfirmed(record, nodeId)
+}
+
 /** Says that these nodes, which have failed in this change, are in a crash loop. */
 export function crashLoopWords(record: MembershipRecord, who: readonly number[]): string {
   const probably = who.every(nodeId => hasDeathNotice(record, nodeId)) ? '' : 'probably '
   return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} ${probably}in a crash loop`
 }
 
-/** Sums up the lines of `cutLines`. They rest on missing joins, and a stopped node sends no joins either. */
+/** Sums up the lines of `cutLines`. They rest on missing joins, so they are guesses. */
 export function cutWords(cuts: readonly string[]): string {
   const more = cuts.length > CUTS_NAMED ? [`${cuts.length - CUTS_NAMED} more pairs of nodes are disconnected`] : []
   return `${[...cuts.slice(0, CUTS_NAMED), ...more].join('; ')}, ${OR_NOT_RUNNING}`
@@ -179,6 +183,9 @@ export function departed(
       // rule: refusal-is-a-guess
       if (hasDeathNotice(record, who[0]!)) break
       return `${nodes(who)} stopped without leaving the ring, or a firewall rejects packets: ${who.length === 1 ? 'its host refuses' : 'their hosts refuse'} them`
+    case 'restarted':
+      if (isRestartConfirmed(record, who[0]!)) break
+      return `${nodes(who)} restarted without leaving the ring, or packets from before an earlier restart arrived late`
     case 'silent':
       // Until the hosts have been probed, report only that the nodes are unreachable.
       if (record.hostsAnswering === undefined) return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} unreachable`
@@ -288,7 +295,7 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   readmission: 'this node tried to readmit a failed node',
   removed: 'the other members have removed this node',
   settingChanged: 'remove_slow_nodes was changed',
-  restarted: 'a join came from a new process of',
+  restarted: 'a join came from another process of',
   removedAsSlow: 'this node was removed, because it stalled the ring',
   hostRefuses: 'packets are refused by the host of',
   hostUnanswering: 'no answer for a second from the host of',

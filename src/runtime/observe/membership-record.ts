@@ -35,7 +35,7 @@ export interface Ground {
     | 'stallsRing'
     /** Node `by` has removed this node, because it stalled the ring. */
     | 'removedAsSlow'
-    /** These members have restarted without leaving the ring. */
+    /** A join came from another process of these members: they have restarted, or the join was delayed. */
     | 'restarted'
     /**
      * This node withdrew from the ring so that the others can stay together, because it receives nothing from the nodes
@@ -108,7 +108,7 @@ export type Order =
   /** A reload removed it from the nodelist. */
   | { readonly kind: 'removed'; readonly nodeId: number }
 
-/** Packets of node `from` do not reach node `to`. */
+/** Node `to` has received no joins from node `from`, although another node has. */
 export interface CutWay {
   readonly from: number
   readonly to: number

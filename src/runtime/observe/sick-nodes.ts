@@ -5,7 +5,7 @@
 import { durationText } from '../../base/duration.js'
 import type { LogSink } from '../../base/log-types.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
-import { type Departure, departureOf, hasDeathNotice, restartedNodes } from './departure.js'
+import { type Departure, departureOf, hasDeathNotice } from './departure.js'
 import type { MembershipRecord } from './membership-record.js'
 import {
   type KeptOutNode,
@@ -153,14 +153,13 @@ export class SickNodes {
     const { before, after, joined, left, unannounced, localNodeId } = record
     if (before?.members.join() !== after.members.join()) this.#losses.clear()
     const isMajority = 2 * unannounced.length < (before?.members.length ?? 0)
-    const restarted = restartedNodes(record)
     // If a change is interrupted, healthy members reach the next ring from different rings.
     const wasInterrupted =
       now - record.tookMs - this.#changedAt < INSTALLED_MS ||
       record.grounds.some(({ kind }) => kind.endsWith('InRecovery'))
     this.#changedAt = now
-    for (const nodeId of new Set([...left, ...restarted])) {
-      const how = restarted.includes(nodeId) && !left.includes(nodeId) ? 'restarted' : departureOf(record, nodeId)
+    for (const nodeId of left) {
+      const how = departureOf(record, nodeId)
       const hasCrashed = how === 'ended' || how === 'restarted'
       const incident = { nodeId, stallMs: record.tookMs }
       const hasFailed = FAILURES.includes(how) || (how === 'separated' && !wasInterrupted)

@@ -6,15 +6,15 @@ import {
   type Departure,
   departureOf,
   hasDeathNotice,
+  isRestartConfirmed,
   lossOf,
   pausedTooLong,
   refusalOf,
-  restartedNodes,
   tokenLost,
 } from '../../runtime/observe/departure.js'
 import { explainLinks } from '../../runtime/observe/explain-links.js'
 import { crashLoopWords, cutLines, cutWords, departed, noChange } from '../../runtime/observe/explain-membership.js'
-import type { MembershipRecord } from '../../runtime/observe/membership-record.js'
+import type { CutWay, MembershipRecord } from '../../runtime/observe/membership-record.js'
 import { type KeptOutNode, keptOutSentence, type Sickness, sicknessSentence } from '../../runtime/observe/sickness.js'
 import type { Cause, TroubleKind } from './injected-faults.js'
 
@@ -26,13 +26,15 @@ export interface CauseClaim {
   readonly causes: readonly Cause[]
   /** Other faults that make the text true, although it does not name them. */
   readonly unnamed?: readonly Cause[]
+  /** The text is also true if node `from` was in another ring while node `to` waited for its joins. */
+  readonly missedJoins?: CutWay
   /** Whether the text must be worded as a guess, because it names a cause that the evidence does not prove. */
   readonly isGuess?: boolean
   /** Whether the finding sums up a period, and so can refer to any earlier fault. */
   readonly isSummary?: boolean
 }
 
-type Blame = Pick<CauseClaim, 'causes' | 'isGuess'>
+type Blame = Pick<CauseClaim, 'causes' | 'isGuess' | 'missedJoins'>
 
 /** A link with no more pongs than this is still coming up. */
 const PONGS_UNTIL_UP = 3
@@ -50,7 +52,10 @@ const between = (a: number, b?: number, link?: number): Cause[] => [path(a, b, l
 const anythingAt = (nodeId: number): Cause[] => [notRunning(nodeId), ...between(nodeId)]
 const fact = (...causes: Cause[]): Blame => ({ causes })
 const guess = (...causes: Cause[]): Blame => ({ causes, isGuess: true })
-const cutOrNotRunning = (a: number, b: number): Blame => guess(...between(a, b), notRunning(a), notRunning(b))
+const noJoins = (from: number, to: number): Blame => ({
+  ...guess(...between(from, to), notRunning(from), notRunning(to)),
+  missedJoins: { from, to },
+})
 
 /** Without a death notice, a lost leave message or a firewall looks like a crash. */
 function blameOfCrash(nodeId: number, isProven: boolean): Blame {
@@ -60,10 +65,7 @@ function blameOfCrash(nodeId: number, isProven: boolean): Blame {
 export function claimsOfRecord(record: MembershipRecord): CauseClaim[] {
   const { before, joined, brokenWays = [], localNodeId } = record
   if (before === undefined) return []
-  const departures = [
-    ...record.left.map(nodeId => ({ nodeId, how: departureOf(record, nodeId) })),
-    ...restartedNodes(record).map(nodeId => ({ nodeId, how: 'restarted' as const })),
-  ]
+  const departures = record.left.map(nodeId => ({ nodeId, how: departureOf(record, nodeId) }))
   const claims: CauseClaim[] = departures.flatMap(({ nodeId, how }) => {
     const blame = blameOfDeparture(record, how, nodeId)
     return blame === undefined ? [] : { finding: how, text: departed(record, how, [nodeId]), ...blame }
@@ -71,7 +73,7 @@ export function claimsOfRecord(record: MembershipRecord): CauseClaim[] {
   for (const way of brokenWays) {
     // A knet link that is cut in one direction carries nothing in the other.
     const text = cutWords(cutLines({ ...record, brokenWays: [way] }))
-    claims.push({ finding: 'broken path', text, ...cutOrNotRunning(way.from, way.to) })
+    claims.push({ finding: 'broken path', text, ...noJoins(way.from, way.to) })
   }
   for (const nodeId of record.crashLooping ?? []) {
     if (!departures.some(one => one.nodeId === nodeId)) continue
@@ -95,7 +97,8 @@ function blameOfDeparture(record: MembershipRecord, how: Departure, nodeId: numb
     case 'ended':
       return blameOfCrash(nodeId, hasDeathNotice(record, nodeId))
     case 'restarted':
-      return fact(crashed(nodeId), left(nodeId))
+      if (isRestartConfirmed(record, nodeId)) return fact(crashed(nodeId), left(nodeId))
+      return guess(crashed(nodeId), left(nodeId), { kinds: ['delaying'], nodeId })
     case 'separated':
       // Any fault can interrupt a change.
       return guess(...anythingAt(nodeId), stalled(local), {
@@ -122,7 +125,7 @@ function blameOfDeparture(record: MembershipRecord, how: Departure, nodeId: numb
     case 'pause':
       return fact(stalled(local))
     case 'refused':
-      return cutOrNotRunning(nodeId, refusalOf(record, nodeId)!)
+      return noJoins(nodeId, refusalOf(record, nodeId)!)
     // The broken paths that follow it in the sentence are checked instead.
     case 'parted':
     case 'turned':

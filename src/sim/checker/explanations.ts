@@ -3,13 +3,14 @@
 // simulation. Out: violations, and how many faults were named. It does not affect the run.
 
 import { Explanations } from '../../runtime/executive/explanations.js'
-import type { MembershipRecord } from '../../runtime/observe/membership-record.js'
+import type { CutWay, MembershipRecord } from '../../runtime/observe/membership-record.js'
 import type { Counts } from '../counts.js'
 import type { SimHost } from '../host.js'
 import type { Network } from '../network.js'
 import type { SimEvent } from '../observe.js'
 import type { Scenario } from '../scenario.js'
 import { type CauseClaim, claimOfKeptOut, claimOfSickness, claimsOfLink, claimsOfRecord } from './claims.js'
+import { GatherTimes } from './gather-times.js'
 import { InjectedFaults } from './injected-faults.js'
 import type { TraceModel, Violation } from './model.js'
 
@@ -29,12 +30,13 @@ export class ExplanationChecker {
   readonly #hosts: readonly SimHost[]
   readonly #network: Network
   readonly #injected: InjectedFaults
+  readonly #gatherTimes = new GatherTimes()
   readonly #explanations = new Map<number, Explanations>()
   readonly #named = new Set<number>()
   #now = 0
   #nextReading = 0
-  /** Whether the last event caused a log line. */
   readonly #linksSeenUp = new Set<string>()
+  /** Whether the last event caused a log line. */
   #hasLogged = false
 
   constructor(scenario: Scenario, hosts: readonly SimHost[], network: Network) {
@@ -47,6 +49,7 @@ export class ExplanationChecker {
   observe(event: SimEvent): void {
     this.#now = event.time
     this.#injected.observe(event)
+    this.#gatherTimes.observe(event)
     if (event.kind === 'started') this.#attach(this.#hostOf(event.nodeId))
     if (event.kind === 'ended') this.#explanations.delete(event.nodeId)
     if (event.kind === 'totem') {
@@ -127,10 +130,11 @@ export class ExplanationChecker {
 
   /** Only faults that lasted until `from` count. */
   #check(nodeId: number, claims: readonly CauseClaim[], from = 0): void {
-    for (const { finding, text, causes, unnamed = [], isGuess, isSummary } of claims) {
+    for (const { finding, text, causes, unnamed = [], missedJoins, isGuess, isSummary } of claims) {
       const since = isSummary ? 0 : from
       const fitting = [...causes, ...unnamed].flatMap(cause => this.#injected.fitting(cause, since))
-      if (fitting.length === 0) this.#fail(nodeId, finding, `no such fault was injected: "${text}"`)
+      const isTrue = fitting.length > 0 || (missedJoins !== undefined && this.#wasInAnotherRing(missedJoins, since))
+      if (!isTrue) this.#fail(nodeId, finding, `no such fault was injected: "${text}"`)
       else {
         if (isGuess && !GUESS.test(text)) this.#fail(nodeId, `${finding} as a fact`, `this is only a guess: "${text}"`)
         // A cause without a node, such as "the network", names no fault.
@@ -138,6 +142,11 @@ export class ExplanationChecker {
           for (const { fault } of this.#injected.fitting(cause, since)) if (fault !== undefined) this.#named.add(fault)
       }
     }
+  }
+
+  /** Nodes that form one ring together are apart for much less than a join interval. */
+  #wasInAnotherRing({ from, to }: CutWay, since: number): boolean {
+    return this.#gatherTimes.longestApartMs(from, to, since, this.#now) >= this.#scenario.totem.joinMs
   }
 
   #fail(nodeId: number, finding: string, text: string): void {

@@ -334,6 +334,26 @@ describe('a failed node that is removed from the ring before any timeout expires
   })
 })
 
+describe('a join from another process of a member', () => {
+  const sentence = (joined: number[], left: number[]) => {
+    const fixture = new Fixture()
+    fixture.after(10, { kind: 'gatherEntered', reason: 'joinInOperational' }, { kind: 'memberRestarted', nodeId: 3 })
+    return membershipSentence(fixture.formed(joined, left))
+  }
+
+  it('is reported as a restart if the member returns from another ring', () => {
+    assert.equal(sentence([3], [3]), 'node 3 restarted without leaving the ring; node 3 is back in the ring')
+  })
+
+  it('is worded as a guess if the member is absent from the next ring', () => {
+    assert.match(sentence([], [3]), /^node 3 restarted without leaving the ring, or packets .* arrived late$/)
+  })
+
+  it('is no restart if the member comes from the same ring as this node', () => {
+    assert.equal(sentence([], []), 'the ring was formed again with the same members: a node requested a new ring')
+  })
+})
+
 describe('the diagnosis of a node that was lost in a partial network partition', () => {
   const sentence = (...ways: (readonly [number, number])[]) => {
     const fixture = new Fixture()
@@ -345,7 +365,7 @@ describe('the diagnosis of a node that was lost in a partial network partition',
 
   it('names the pair of nodes that cannot communicate, or the direction that is broken', () => {
     const lost = 'node 3 was lost in a network partition; '
-    const doubt = ', or one of them was paused or not running'
+    const doubt = ', or one of them was paused, not running, or in another ring'
     assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other${doubt}`)
     assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3${doubt}`)
   })
