@@ -233,7 +233,7 @@ describe("the simulator's HTML timeline of a partition and a merge", { skip, tim
   })
 })
 
-/** A page expression that tells whether the middle of an element is on the screen, and not scrolled out of its panel. */
+/** A page expression that tells whether the middle of an element is on the screen and within its panel. */
 function isSeen(element: string): string {
   return `(element => {
     const { left, top, width, height } = element.getBoundingClientRect()
