@@ -2,6 +2,7 @@
 // current assignments. Out: the planned assignments; valid ones are kept. Must not know: how and in which order work is
 // handed over.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../engine/config/amf/model.js'
 import { inRankOrder } from './model/catalog.js'
 import { type HaRole, type PartAssignment, UnitLoad } from './unit-load.js'
@@ -35,8 +36,27 @@ export function assignmentsOf<Assignment extends InstanceAssignment>(
   return (index.get(instance) ?? []) as Assignment[]
 }
 
+interface PlanInputs {
+  readonly group: ServiceGroup
+  readonly instances: readonly ServiceInstance[]
+  readonly inService: ReadonlySet<string>
+}
+
+/** By plan: the inputs with which planning has reproduced it. A restored replica has no entry, and plans again. */
+const STABLE_UNDER = new WeakMap<readonly InstanceAssignment[], PlanInputs>()
+
+function isSameInputs(known: PlanInputs, { group, instances, inService }: PlanInputs): boolean {
+  return (
+    known.group === group &&
+    known.instances.length === instances.length &&
+    known.instances.every((each, i) => each === instances[i]) &&
+    isDeepStrictEqual(known.inService, inService)
+  )
+}
+
 /**
  * `instances`: in priority order. `inService`: unit names. `current`: may include units that are no longer in service.
+ * The result must depend on the arguments alone, because it is reused while they stay the same.
  */
 export function planAssignments(
   group: ServiceGroup,
@@ -45,9 +65,14 @@ export function planAssignments(
   current: readonly InstanceAssignment[] = [],
 ): readonly PlannedAssignment[] {
   const own = instances.filter(instance => instance.group === group.name)
+  const inputs: PlanInputs = { group, instances: own, inService: new Set(inService) }
+  const known = STABLE_UNDER.get(current)
+  if (known !== undefined && isSameInputs(known, inputs)) return current as readonly PlannedAssignment[]
   const plan = new Plan(group, own, inService, current)
   MODELS[group.redundancy](plan)
-  return plan.result
+  const { result } = plan
+  if (isDeepStrictEqual(result, current)) STABLE_UNDER.set(result, inputs)
+  return result
 }
 
 class Plan {

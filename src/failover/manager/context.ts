@@ -135,8 +135,9 @@ export class ManagerContext {
 
   /** The most restrictive administrative state of the named entities. */
   adminOf(...names: readonly string[]): AdminState {
-    const states = names.map(name => ADMIN_STATES.indexOf(this.state.admin.get(name) ?? 'unlocked'))
-    return ADMIN_STATES[Math.max(...states)]!
+    let most = 0
+    for (const name of names) most = Math.max(most, ADMIN_STATES.indexOf(this.state.admin.get(name) ?? 'unlocked'))
+    return ADMIN_STATES[most]!
   }
 
   /** True if the unit is eligible to run. It runs if it is also among the preferred units of its group. */
@@ -183,10 +184,13 @@ export class ManagerContext {
     )
   }
 
-  partsOf(filter: Owned): readonly PartState[] {
-    const [first, ...others] = Object.entries(filter) as [keyof Owned, string][]
-    const parts = this.#owned.get(first![1]) ?? NONE
-    return others.length === 0 ? parts : parts.filter(part => others.every(([key, value]) => part[key] === value))
+  /** The parts that match all given names, in the order in which they were added. */
+  partsOf({ unit, component, instance }: Owned): readonly PartState[] {
+    // An instance has few parts, while a unit or a component may have parts of all instances.
+    const name = instance ?? component ?? unit!
+    const parts = this.#owned.get(name) ?? NONE
+    if (name === (unit ?? component ?? instance)) return parts
+    return parts.filter(part => part.unit === (unit ?? part.unit) && part.component === (component ?? part.component))
   }
 
   #own(part: PartState): void {

@@ -71,8 +71,9 @@ function directDependents(
   const active = context.partsOf({ component: dn }).filter(({ mayBeActive }) => mayBeActive)
   // In nwayactive, other units keep doing the work.
   const isExclusive = groups.get(units.get(unitDn)!.groupDn)!.group.redundancy !== 'nwayactive'
+  const served = new Set(active.map(({ instance }) => instance))
   const needing = [...instances.values()].filter(
-    ({ needed }) => isExclusive && needed.some(each => active.some(({ instance }) => instance === each.dn)),
+    ({ needed }) => isExclusive && needed.some(each => served.has(each.dn)),
   )
   const parts = [
     ...active.flatMap(part => dependentParts(context, part)),

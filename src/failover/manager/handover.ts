@@ -6,6 +6,7 @@ import type { ServiceGroup } from '../../engine/config/amf/model.js'
 import { assignmentsOf, type InstanceAssignment, type PlannedAssignment, planAssignments } from './assignment.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
+import { derived } from './derived.js'
 import { doubtfulUnit, lostRival } from './fencing.js'
 import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
@@ -16,6 +17,8 @@ import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
 const RETURNS_MAX = 3
+
+const keyOf = derived<PartState, string>(partKey)
 
 export class Handover {
   readonly #context: ManagerContext
@@ -198,7 +201,7 @@ export class Handover {
         })
       }
     }
-    return this.#context.partsOf({ instance: dn }).map(part => [part, planned.get(partKey(part)) ?? 'none'] as const)
+    return this.#context.partsOf({ instance: dn }).map(part => [part, planned.get(keyOf(part)) ?? 'none'] as const)
   }
 
   #stepPart(part: PartState, want: HaState, phase: 'active' | 'standby'): void {

@@ -3,6 +3,7 @@
 // No decision depends on them.
 
 import type { ManagerContext } from './context.js'
+import { derived } from './derived.js'
 import { claimedNode, fenceCause, isLost, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
 import { type Catalog, type CatalogInstance, nodeDnOf } from './model/catalog.js'
@@ -41,6 +42,9 @@ export function assignmentKey(unitDn: string, instanceDn: string): string {
 export function adminKey(dn: string): string {
   return `admin ${dn}`
 }
+
+const adminKeysOf = derived(({ lockable }: Catalog) => Array.from(lockable, dn => ({ dn, key: adminKey(dn) })))
+const assignmentKeyOf = derived(({ unit, instance }: PartState) => assignmentKey(unit, instance))
 
 /** The events to record if the command succeeds. Call this before applying the command. */
 export function causesOf(context: ManagerContext, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
@@ -117,7 +121,7 @@ export function recordHistory(
     const why = isHolding && { reason: 'its services in maintenance mode are not stopped' }
     tell({ what, name: name!, ...why, ...(instance === undefined ? {} : { instance: `saf${instance}` }) })
   }
-  for (const key of facts.keys()) if (!seen.has(key)) facts.delete(key)
+  if (facts.size > seen.size) for (const key of facts.keys()) if (!seen.has(key)) facts.delete(key)
   events.splice(0, events.length - EVENTS_MAX)
   return isUndated
 }
@@ -131,7 +135,7 @@ function isQuiet({ catalog, state }: ManagerContext, dn: string, before: string 
 
 function* factsOf(context: ManagerContext): Generator<readonly [kind: ThingKind, key: string, state: string]> {
   const { catalog, state } = context
-  for (const dn of catalog.lockable) yield ['admin', adminKey(dn), context.adminOf(dn)]
+  for (const { dn, key } of adminKeysOf(catalog)) yield ['admin', key, context.adminOf(dn)]
   for (const [dn, { owner, isEnabled, isUnconfirmed }] of state.nodes) {
     const isBlocking = isUnconfirmed || (state.isStarted && isLost(context, dn))
     const absent = state.timers.has(lostTimer(dn)) ? 'lost' : isBlocking ? 'unconfirmed' : 'absent'
@@ -173,7 +177,7 @@ function* assignmentsOf(
 ): Generator<readonly [kind: ThingKind, key: string, state: string]> {
   const assignments = new Map<string, PartState[]>()
   for (const part of parts) {
-    const key = assignmentKey(part.unit, part.instance)
+    const key = assignmentKeyOf(part)
     assignments.set(key, [...(assignments.get(key) ?? []), part])
   }
   for (const [key, own] of assignments) {

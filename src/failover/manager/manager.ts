@@ -425,6 +425,12 @@ export class AmfManager {
     const units = [...context.catalog.units.values()].filter(unit => isSameOwner(owner, context.node(unit).owner))
     const components = units.flatMap(unit => unit.components)
     const names = new Set(components.map(({ dn }) => dn))
+    // The check reads all parts of the component, so it must not be repeated for each of them.
+    const waiting = new Map<string, boolean>()
+    const waits = (dn: string): boolean => {
+      if (!waiting.has(dn)) waiting.set(dn, waitsForDependents(context, dn))
+      return waiting.get(dn)!
+    }
     return [
       ...components.flatMap(component => {
         const { order } = context.component(component)
@@ -436,9 +442,7 @@ export class AmfManager {
         return [{ ...order, component: component.dn, work }]
       }),
       ...[...context.state.parts.values()].flatMap(({ component, instance, part, order }) =>
-        order === undefined ||
-        !names.has(component) ||
-        (order.to === 'quiesced' && waitsForDependents(context, component))
+        order === undefined || !names.has(component) || (order.to === 'quiesced' && waits(component))
           ? []
           : [{ ...order, component, kind: 'assign' as const, instance, part }],
       ),

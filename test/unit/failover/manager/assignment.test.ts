@@ -164,3 +164,25 @@ describe('a service unit', () => {
     assert.deepEqual(plan(group, 'u1')[0]!.parts, [{ component: 'c', part: 'p' }])
   })
 })
+
+describe('a plan that planning has reproduced', () => {
+  const { group, instances } = site('saAmfSGRedundancyModel=2n', {
+    units: 2,
+    work: 2,
+    capability: 'one_active_or_one_standby',
+  })
+  const both = new Set(['u1', 'u2'])
+  const stable = () => planAssignments(group, instances, both, planAssignments(group, instances, both))
+
+  it('is reused while the inputs are equal', () => {
+    const current = stable()
+    assert.equal(planAssignments(group, [...instances], new Set(both), current), current)
+  })
+
+  it('is planned again when any input changes', () => {
+    assert.equal(words(stable()), 'u1: w1, u2: (w1)')
+    assert.equal(words(planAssignments(group, instances, new Set(['u2']), stable())), 'u2: w1')
+    assert.equal(words(planAssignments(group, instances.toReversed(), both, stable())), 'u1: w2, u2: (w2)')
+    assert.equal(words(planAssignments({ ...group, standbyUnits: 0 }, instances, both, stable())), 'u1: w1')
+  })
+})
