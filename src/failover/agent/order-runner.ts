@@ -31,7 +31,7 @@ export class OrderRunner {
 
   /** Executes the new ones among the pending orders. Starts wait until `mayStart` is true. */
   review(orders: readonly AmfOrder[], mayStart: boolean): void {
-    for (const number of this.#begun) if (!this.#isOpen(number)) this.#begun.delete(number)
+    if (this.#begun.size > 0) this.#forgetAnswered()
     for (const order of orders) {
       if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !mayStart)) continue
       if (!this.#access.manager.mayExecute(order)) continue
@@ -41,9 +41,10 @@ export class OrderRunner {
   }
 
   /** A stop that has begun is missing from the pending orders whenever a dependent is busy again, as in a retry. */
-  #isOpen(number: number): boolean {
+  #forgetAnswered(): void {
     const { components, parts } = this.#access.manager.state!
-    return [...components.values(), ...parts.values()].some(({ order }) => order?.number === number)
+    const open = new Set([...components.values(), ...parts.values()].map(({ order }) => order?.number))
+    for (const number of this.#begun) if (!open.has(number)) this.#begun.delete(number)
   }
 
   forgetAll(): void {
