@@ -60,7 +60,7 @@ async function shop() {
     }
     browser = await Chromium.start({ host: testbed.host(1) })
     await browser.open(`http://${STATUS}/`)
-    await browser.shows(/carts\s+412.*cron-2/s)
+    await browser.shows(/one may be restarted.*carts\s+412.*cron-2/s)
     await sleep(10_000)
     await save(browser, 'status', 1200)
     const queues = `[...document.querySelectorAll('h2')].find(each => each.textContent === 'Queues').closest('section')`
@@ -84,7 +84,7 @@ async function failover() {
     await sleep(70_000)
     site.host(lost).cut()
     await site.serving(node => node !== lost)
-    await browser.shows(/2 of 3 votes.*DOWN/s)
+    await browser.shows(/Degraded.*2 of 3 votes.*DOWN/s)
     await sleep(10_000)
     await save(browser, 'status-partition', 1100)
     await browser.open(`http://${STATUS}/availability`)

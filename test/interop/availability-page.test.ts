@@ -15,7 +15,7 @@ import { Chromium } from '../support/tools/chromium.js'
 import { SNAPSHOT } from '../support/tools/snapshot.js'
 import { serveStatus } from '../support/tools/status-server.js'
 
-const PHONE = 375
+const PHONE = 390
 const HOSTILE = '<img src=x onerror="window.broken=1">'
 
 const FORMING = { lastingMs: 4000 } as NodeSnapshot['forming']
@@ -36,20 +36,23 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
   let snapshot = HEALTHY
   let isAnswering = true
   let server: Awaited<ReturnType<typeof serveStatus>>
+  let serve: () => Promise<typeof server>
   let page: Chromium
   let address: string
   before(async () => {
     const port = await freePort()
     address = `http://127.0.0.1:${port}`
-    server = await serveStatus({
-      port,
-      snapshot: async () => snapshot,
-      availability: async () => {
-        if (!isAnswering) throw new Error('the agent of this node is not responding')
-        return availabilityReport({ manager: world.manager, isActive })
-      },
-    })
-    page = await Chromium.start({ width: 820, height: 1000 })
+    serve = () =>
+      serveStatus({
+        port,
+        snapshot: async () => snapshot,
+        availability: async () => {
+          if (!isAnswering) throw new Error('the agent of this node is not responding')
+          return availabilityReport({ manager: world.manager, isActive })
+        },
+      })
+    server = await serve()
+    page = await Chromium.start({ width: 1280, height: 1000 })
     await page.open(`${address}/`)
   })
   after(async () => {
@@ -57,26 +60,18 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
     server?.close()
   })
 
-  it('is accompanied by a cluster status page that is green only if all nodes, links and votes are present', async () => {
-    const [first, ...links] = HEALTHY.links
-    const device = { name: 'Qdevice', votes: 1, registered: true, alive: true, castsVote: false }
-    const withDevice = (state: object) => ({ quorum: { ...HEALTHY.quorum, device: { ...device, ...state } } })
-    const cases: readonly (readonly [Partial<NodeSnapshot>, RegExp, number])[] = [
-      [{ nodes: SNAPSHOT.nodes }, /needed\. Node 3 is absent\.$/m, 0],
-      [{ links: [{ ...first!, connected: false }, ...links] }, /needed\. Link 0 to node 2 is down\.$/m, 0],
-      [{ rings: [{ number: 1, address: '10.0.1.1', faulty: true, status: '' }] }, /Ring 1 is faulty\./, 0],
-      [{ quorum: SNAPSHOT.quorum }, /2 of 3 votes are here, 2 are needed\.$/m, 0],
-      [withDevice({ registered: false, alive: false }), /The quorum device is not connected to this node\./, 0],
-      [withDevice({ alive: false }), /The quorum device does not respond\..*NOT VOTING, votes 1/s, 0],
-      [withDevice({}), /The quorum device does not vote for this partition\./, 0],
-      [withDevice({ castsVote: true }), /Quorum device\s+voting, votes 1/, 1],
-      [{}, /3 of 3 votes are here, 2 are needed\.$/m, 1],
-    ]
-    for (const [change, text, green] of cases) {
-      snapshot = { ...HEALTHY, ...change }
+  it('is accompanied by a status page that shows the quorum device, and is not green if the check fails', async () => {
+    for (const [castsVote, text] of [
+      [false, /Quorum device\s+NOT VOTING, votes 1/],
+      [true, /Quorum device\s+voting, votes 1/],
+    ] as const) {
+      const device = { name: 'Qdevice', votes: 1, registered: true, alive: true, castsVote }
+      snapshot = { ...HEALTHY, quorum: { ...HEALTHY.quorum, device } }
       await page.shows(text)
-      assert.equal(await page.evaluate(GREEN), green, String(text))
+      await page.shows(/Unknown\. The check has failed/)
+      assert.equal(await page.evaluate(GREEN), 0)
     }
+    snapshot = HEALTHY
   })
 
   it('is linked from the status page, and escapes HTML in names', async () => {
@@ -127,6 +122,25 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
     assert.deepEqual(listed, events.map(({ text }) => text).reverse())
     const folder = process.env.STATUS_PICTURES
     if (folder !== undefined) writeFileSync(join(folder, 'availability.png'), await page.picture())
+  })
+
+  it('keeps a long name within its card', async () => {
+    world = shopWorld('w'.repeat(60))
+    await page.shows(/w{60}/)
+    for (const width of [PHONE, 1280]) {
+      await page.resize(width, 1000)
+      const overflowing = `[...document.querySelectorAll('html, .card')].filter(e => e.scrollWidth > e.clientWidth).length`
+      assert.equal(await page.evaluate(overflowing), 0)
+    }
+  })
+
+  it('recovers by itself after its server has restarted', async () => {
+    server.close()
+    await page.shows(/The daemon does not answer/)
+    assert.match(await page.evaluate('document.title'), /No answer$/)
+    server = await serve()
+    await page.shows(/^(?!.*does not answer)/s)
+    assert.ok((await page.evaluate<number>(GREEN)) > 1)
   })
 
   it('fits a phone screen in dark mode', async () => {

@@ -14,7 +14,7 @@ import { Chromium } from '../support/tools/chromium.js'
 const TESTCPG = fileURLToPath(new URL('../../../bin/testcpg', import.meta.url))
 const LISTEN = '127.0.0.1:9644'
 const SEEN_MS = 15_000
-const PHONE = 375
+const PHONE = 390
 
 describe('the status page', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
@@ -33,7 +33,7 @@ describe('the status page', { skip: interopSkip() }, () => {
       await cluster.links(node, ...[1, 2].map(() => cluster.nodes.map(other => (other === node ? 'n' : '3')).join('')))
     }
     for (const node of cluster.nodes) cluster.host(node).spawn(process.execPath, [TESTCPG, 'orders'])
-    browser = await Chromium.start({ width: 1100, height: 760, host: cluster.host(1) })
+    browser = await Chromium.start({ width: 1280, height: 760, host: cluster.host(1) })
     await browser.open(`http://${LISTEN}/`)
   })
   after(async () => {
@@ -47,10 +47,13 @@ describe('the status page', { skip: interopSkip() }, () => {
   }
 
   it('shows the quorum, the member nodes and the groups', async () => {
-    await browser.shows(/This partition is quorate\. 3 of 3 votes are here, 2 are needed\./)
+    await browser.shows(
+      /Healthy\. All 3 nodes are up, and one may be restarted\..*3 of 3 votes are here, 2 are needed/s,
+    )
     await browser.shows(/Node 3 n3\s+member/)
     await browser.shows(/orders\s+3/)
-    assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'yes')
+    assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'ok')
+    assert.equal(await browser.evaluate('document.title'), 'Node 1 (n1): Healthy')
   })
 
   it('shows a partition, and explains why the membership has changed', async () => {
@@ -58,10 +61,11 @@ describe('the status page', { skip: interopSkip() }, () => {
     await browser.shows(/2 of 3 votes are here/)
     await browser.shows(/DOWN\s+-\s+100\.0 %/)
     await browser.shows(/Node 3 n3\s+ABSENT/i)
-    await browser.shows(/node 3 stopped sending, but its host answers/)
+    await browser.shows(/ABSENT.*node 3 stopped sending, but its host answers.*\nLinks\n/s)
+    await browser.shows(/Degraded\. Node 3 \(n3\) is missing\./)
     await browser.shows(/orders\s+2/)
     await browser.shows(/3\s+0\s+DOWN.*\n3\s+1\s+DOWN/)
-    await browser.shows(/^Ring \S+\. The(re| token)/m)
+    await browser.shows(/needed\. Ring \S+\. The (ring|token)/)
     await picture('status-partition.png')
   })
 
@@ -77,24 +81,22 @@ describe('the status page', { skip: interopSkip() }, () => {
   })
 
   it('preserves the selection, the focus and expanded sections across updates', async () => {
+    const summary = await browser.evaluate<string>(`document.getElementById('summary').innerText`)
+    assert.match(summary, /^Degraded/)
     const told = `document.getElementById('about').textContent`
     const before = await browser.evaluate<string>(`
-      getSelection().selectAllChildren(document.getElementById('verdict'))
+      getSelection().selectAllChildren(document.getElementById('summary'))
       document.querySelector('summary').focus()
       document.querySelector('summary').click()
       ${told}`)
     await until('the next event', SEEN_MS, async () => (await browser.evaluate(told)) !== before || undefined)
     const kept = '[String(getSelection()), document.activeElement.tagName, document.querySelector("details").open]'
-    assert.deepEqual(await browser.evaluate(kept), [
-      'This partition is quorate. 2 of 3 votes are here, 2 are needed. Node 3 is absent.',
-      'SUMMARY',
-      true,
-    ])
+    assert.deepEqual(await browser.evaluate(kept), [summary, 'SUMMARY', true])
   })
 
   it('marks its data as stale while the daemon is frozen', async () => {
     cluster.daemon(1).signal('SIGSTOP')
-    await browser.shows(/The node does not answer\. The data below is old\./)
+    await browser.shows(/The node does not answer\. The data below is from/)
     cluster.daemon(1).signal('SIGCONT')
     await browser.shows(/^(?!.*The node does not answer)/s)
   })

@@ -2,7 +2,8 @@
 // screenshots are written there.
 
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -11,13 +12,16 @@ import { READY, SingleDaemon } from '../support/daemon/single-daemon.js'
 import { lockInSession } from '../support/health/sessions.js'
 import { STEADY_RING } from '../support/library/loopback.js'
 import { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
 import { unless } from '../support/requirements.js'
 import { Chromium } from '../support/tools/chromium.js'
 
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
-const WIDE = 1200
-const PHONE = 375
+const WIDE = 1280
+const PHONE = 390
+/** The text of the elements whose content is wider than they are. */
+const CLIPPED = `[...document.querySelectorAll('body *')].filter(e => e.clientWidth > 0 && e.scrollWidth > e.clientWidth + 1).map(e => e.innerText)`
 const MARKUP = '<img src=x onerror=console.error(1)></script>'
 
 describe("the status page's section on locks, queues and maps", { skip: unless('chromium') }, () => {
@@ -60,11 +64,13 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     await browser.shows(/No majority.*Locks\s+Unknown/s)
     for (const nodeId of [2, 3]) await start(nodeId, port)
     await Promise.all(clusters.map(cluster => cluster.ready()))
-    await browser.shows(/3 of 3 nodes.*\n0\s+map entries.*No lock is held.*No queue has.*No map has entries/s)
+    await browser.shows(
+      /All 3 nodes are up, and one may be restarted.*\n0\s+map entries.*No lock is held.*No queue has.*No map has entries/s,
+    )
     await fits('empty')
   })
 
-  it('is shown above the details of the ring', async () => {
+  it('is shown between the nodes and the links', async () => {
     await node(2).lock('invoice/2041')
     await browser.shows(/\n1\s+lock holder\n/)
     for (const id of [1, 3]) await lockInSession(node(id), `worker-${id}`, 'billing', 'invoice/2041')
@@ -82,9 +88,10 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     for (const [name, count] of Object.entries({ carts: 412, prices: 96, flags: 7 }))
       await times(count, i => node(1).map(name).set(`secret${i}`, 'secret'))
     await browser.shows(
-      /invoice\/2041\s+node\s2.*scheduler\s+node\s3.*mail\s+124\s+0\s+4\s+2\s+0.*flags\s+7.*\nRing\n/s,
+      /invoice\/2041\s+node\s2.*scheduler\s+node\s3.*mail\s+124\s+0\s+4\s+2\s+0.*flags\s+7.*\nLinks\n/s,
     )
     await browser.shows(/worker-1.*Clients.*worker-3\s+billing\s+3\s+30\ss\s+locks/s)
+    await browser.shows(/Returns one to the queue.*\ncorosync-services job retry mail ID/)
     await browser.shows(/\nGroups\nnone\n/)
     await fits('status', WIDE, 1320)
     await fits('narrow', PHONE, 1700)
@@ -101,6 +108,18 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     assert.doesNotMatch(await all(urls[0]!), /secret/)
     assert.doesNotMatch(await all(urls[1]!), /secret|invoice|scheduler|mail|carts|worker-|billing/)
     await fits('hidden')
+  })
+
+  it('shows the whole of a long label, and the members of a channel with a long name', async () => {
+    const label = 'billing-worker-7d9f8b6c5d-x2k4q:1'
+    await lockInSession(node(1), label, 'billing', 'ledger')
+    await node(1).channel('c'.repeat(100))
+    await browser.open(urls[0]!)
+    await browser.shows(/x2k4q:1.*c{100}\s+1 member/s)
+    for (const width of [WIDE, PHONE]) {
+      await fits(`labels-${width}`, width, 2000)
+      assert.deepEqual(await browser.evaluate(CLIPPED), [])
+    }
   })
 
   it('shows long names and markup as text, and reports what it omits', async () => {
@@ -125,7 +144,9 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
 
   it('is marked as stale without a majority', async () => {
     for (const id of [3, 2]) await node(id).close()
-    await browser.shows(/No majority.*This data may be stale: (?!a new ring).*carts\s+412/s)
+    await browser.shows(
+      /No majority.*Calls fail\. Start node 2 or 3\..*This data may be stale: (?!a new ring).*carts\s+412/s,
+    )
     await fits('stale')
   })
 
@@ -142,10 +163,79 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     await browser.shows(/Names are hidden.*No lock is held.*Connections to this node: \d/s)
     server.kill('SIGSTOP')
     await browser.shows(/^(?!.*does not answer).*may be stale: the coordination server did not reply/s)
-    await browser.shows(/Do not restart a node now: the coordination server did not reply/)
-    assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'half')
+    await browser.shows(/^(Degraded|Critical)\. .*the coordination server did not reply/m)
     server.kill('SIGKILL')
     await browser.shows(/may be stale: the coordination server is not running/)
     await fits('daemon')
+  })
+})
+
+describe('the status page behind nginx', { skip: unless('chromium', 'nginx') }, () => {
+  const cards = (selector: string) => `document.querySelectorAll('${selector}').length`
+  let folder: string
+  let nginx: Child
+  let browser: Chromium
+  let cluster: Cluster
+  let start: () => Promise<Cluster>
+  let url: string
+
+  before(async () => {
+    const [port, statusPort, proxyPort] = [await freePort(), await freePort(), await freePort()]
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port, ...STEADY_RING }
+    start = () =>
+      startNode({ config, status: { address: `127.0.0.1:${statusPort}` }, engine: 'dgram', memoryOnly: true })
+    cluster = await start()
+    folder = mkdtempSync(join(tmpdir(), 'corosync-nginx-'))
+    const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(name => `${name}_temp_path ${name};`)
+    writeFileSync(
+      join(folder, 'nginx.conf'),
+      `daemon off; master_process off; pid nginx.pid; events {}
+      http { access_log off; ${temporary.join(' ')}
+        server { listen 127.0.0.1:${proxyPort}; location /cluster/ { proxy_pass http://127.0.0.1:${statusPort}/; } } }`,
+    )
+    nginx = new Child('nginx', ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'])
+    url = `http://127.0.0.1:${proxyPort}/cluster/`
+    await eventually(
+      () =>
+        fetch(url).then(
+          ({ ok }) => ok,
+          () => false,
+        ),
+      () => nginx.stderr,
+    )
+    browser = await Chromium.start()
+  })
+  after(async () => {
+    await browser?.close()
+    await nginx?.stop()
+    await cluster?.close()
+    rmSync(folder, { recursive: true, force: true })
+  })
+
+  for (const width of [WIDE, PHONE]) {
+    it(`marks all cards as stale while its node restarts, and then recovers, at ${width} px`, async () => {
+      await browser.resize(width, 800)
+      await browser.open(url)
+      await browser.shows(/Healthy\./)
+      await cluster.close()
+      assert.equal((await fetch(url)).status, 502)
+      await browser.shows(/No answer\. The node does not answer/)
+      assert.equal(await browser.evaluate('document.title'), 'Node 1: No answer')
+      assert.equal(await browser.evaluate(cards('section:not(.stale)')), 0)
+      cluster = await start()
+      await browser.shows(/Healthy\./)
+      await eventually(async () => (await browser.evaluate(cards('.stale'))) === 0)
+      assert.deepEqual([await browser.evaluate(CLIPPED), browser.complaints], [[], []])
+    })
+  }
+
+  it('works in more tabs than a browser has connections', async () => {
+    for (let i = 0; i < 7; i++) await browser.openTab(url)
+    let titles: string[] = []
+    const areHealthy = async () => {
+      titles = await browser.titles()
+      return titles.filter(title => title === 'Node 1: Healthy').length === 8
+    }
+    await eventually(areHealthy, () => titles.join())
   })
 })

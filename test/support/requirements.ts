@@ -82,6 +82,7 @@ const CHECKS = {
   chromium: program(process.env.CHROMIUM ?? 'chromium', 'chromium'),
   curl: program('curl', 'curl'),
   ip: program('ip', 'iproute2', linux),
+  nginx: program('nginx', 'nginx'),
   openssl: program('openssl', 'openssl'),
   pgrep: program('pgrep', 'procps'),
   python3: program('python3', 'python3'),

@@ -20,7 +20,7 @@ import {
 } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { type Usage, withoutNames } from '../../runtime/observe/usage.js'
-import { explainedHealth } from './check/findings.js'
+import { explainedHealth, type HealthResult } from './check/findings.js'
 import type { ServiceChecks, StopVerdict } from './check/service-findings.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
 import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
@@ -86,7 +86,7 @@ export interface HealthSource {
   /** With names. Undefined if this node runs no coordination services. */
   usage?(): Promise<Usage | undefined>
   readonly showsNames?: boolean
-  withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained>
+  withClients<Result>(use: (clients: NodeClients) => Promise<Result>): Promise<Result>
 }
 
 /**
@@ -229,21 +229,34 @@ export class Health {
     return nodeReply(this.#source.stopVerdicts?.(nodeId) ?? Promise.resolve([])).catch(() => [])
   }
 
-  async #explainHealth(without: number | string | undefined): Promise<Explained> {
+  /** @internal */
+  ring(): Promise<RingStanding> {
+    return nodeReply(this.#source.ring())
+  }
+
+  /** @internal The result of `corosync-explain health`. A caller may supply the reasons against a restart. */
+  async checkCluster(
+    without: number | string | undefined,
+    restartProblems = async (): Promise<readonly string[]> => (await this.restartFindings(true)).reasons,
+  ): Promise<HealthResult> {
     const { checkHealth } = await loadCheck()
     const services: ServiceChecks = {
       state: async () => {
         const readings = nodeReply(this.#source.replicas()).catch(() => [])
-        const { reasons } = await this.restartFindings(true)
+        const reasons = await restartProblems()
         const availability = await this.#source.availability?.()
         return { ...serviceProblems(await readings, reasons), lacksFencing: lacksFencing(availability) }
       },
       stopVerdicts: nodeId => this.stopVerdicts(nodeId),
       uncovered: this.#source.uncovered?.bind(this.#source),
     }
-    const { text, json } = await this.#source.withClients(async clients =>
-      explainedHealth(await checkHealth(explainSession(clients, '', this.#source.wording), services, without)),
+    return this.#source.withClients(clients =>
+      checkHealth(explainSession(clients, '', this.#source.wording), services, without),
     )
+  }
+
+  async #explainHealth(without: number | string | undefined): Promise<Explained> {
+    const { text, json } = explainedHealth(await this.checkCluster(without))
     return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
   }
 

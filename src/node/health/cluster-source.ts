@@ -21,7 +21,7 @@ import type { Usage } from '../../runtime/observe/usage.js'
 import type { HealthSource } from './api.js'
 import type { StopVerdict } from './check/service-findings.js'
 import { readStallMs } from './explain/read-stall.js'
-import type { Explained, NodeClients } from './explain/session.js'
+import type { NodeClients } from './explain/session.js'
 import { applicationReadings, serverReadings, serviceReadings } from './replicas.js'
 import { standingOf } from './standing.js'
 
@@ -120,7 +120,7 @@ export class ClusterHealthSource implements HealthSource {
     return this.#cluster.context.availabilityReading?.()
   }
 
-  withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained> {
+  withClients<Result>(use: (clients: NodeClients) => Promise<Result>): Promise<Result> {
     return use(this.#cluster)
   }
 

@@ -19,7 +19,9 @@ import { Fresh } from '../../runtime/observe/fresh.js'
 import { REPLICA_PREFIX } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { withRepairCommands } from '../../runtime/observe/repair-commands.js'
-import type { Health, HealthCheck } from '../health/api.js'
+import type { Usage } from '../../runtime/observe/usage.js'
+import type { Health } from '../health/api.js'
+import { summarize } from '../health/check/summary.js'
 import { admitRequest, nodeReply, singleFlight } from '../health/request-limits.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from '../health/routes.js'
 import { hasMajority, standingOf } from '../health/standing.js'
@@ -31,6 +33,7 @@ import {
 } from './credentials.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
 import { pageText } from './pages.js'
+import { CHECK_VALID_MS, SharedCheck } from './shared-check.js'
 
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256
@@ -45,6 +48,11 @@ const INACTIVE_MS = 30_000
 const REFUSALS_APART_MS = 60_000
 /** How often the files with credentials are read again, so that renewing them needs no restart of the node. */
 const RELOAD_MS = 30_000
+/**
+ * How long /page.json waits for a check or for the usage. A browser has six connections to a host for all its tabs, so
+ * the pages must not hold one for long, nor follow an event stream.
+ */
+const PAGE_WAIT_MS = 250
 const STATUS_SCHEMA = 'corosync-status/1'
 const USAGE_SCHEMA = 'corosync-usage/1'
 const AVAILABILITY_SCHEMA = 'corosync-availability/1'
@@ -65,13 +73,15 @@ export class StatusServer {
   /** Apart from the status, so that a frozen coordination server does not delay the facts about the ring. */
   readonly #freshUsage = new Fresh(() => this.#readUsage())
   readonly #usage = singleFlight(() => this.#freshUsage.get())
-  readonly #restart = new RestartSummary(mayWrite => this.#options.health.restartFindings(mayWrite))
+  readonly #usageWithRestart = singleFlight(() => this.#readUsageWithRestart())
+  readonly #page = singleFlight(() => this.#readPage())
+  readonly #check: SharedCheck
   readonly #availability = singleFlight(() => this.#readAvailability())
   readonly #readiness = singleFlight(() => this.#options.health.readiness())
   readonly #followers = new EventFollowers(() => this.#status())
   readonly #report: Fresh<object>
-  readonly #reportFollowers = new EventFollowers(() => this.#availability())
   readonly #maxConnections = connectionsMax()
+  #lastUsage: { readonly at: number; readonly usage: Usage } | undefined
   #server: Server | HttpsServer | undefined
   #credentials: StatusCredentials = { tokenDigests: undefined, tls: undefined }
   #reloadTimer: NodeJS.Timeout | undefined
@@ -82,6 +92,7 @@ export class StatusServer {
 
   constructor(options: StatusServerOptions) {
     this.#options = options
+    this.#check = new SharedCheck(options.health)
     options.monitor.onChange = () => this.#followers.tell()
     this.#report = new Fresh(async () => options.availability?.() ?? {})
   }
@@ -142,7 +153,6 @@ export class StatusServer {
     this.#isClosed = true
     clearInterval(this.#reloadTimer)
     this.#followers.close()
-    this.#reportFollowers.close()
     this.#server?.close()
     this.#server?.closeAllConnections()
   }
@@ -220,18 +230,18 @@ export class StatusServer {
         answerJson(response, await this.#status())
         break
       case '/usage.json':
-        answerJson(response, await this.#usage())
+        answerJson(response, await this.#usageWithRestart())
+        break
+      case '/page.json':
+        answerJson(response, await this.#page())
         break
       case '/availability.json':
         answerJson(response, await this.#availability())
         break
       case '/events':
-      case '/availability/events': {
-        const followers = pathname === '/events' ? this.#followers : this.#reportFollowers
         if (request.method === 'HEAD') response.writeHead(200, EVENTS_HEADERS).end()
-        else followers.follow(response)
+        else this.#followers.follow(response)
         break
-      }
       case '/':
         answerPage(response, 'status')
         break
@@ -262,6 +272,7 @@ export class StatusServer {
   async #readStatus(): Promise<object> {
     const changes = this.#options.monitor.records.map(record => ({
       time: record.time,
+      left: record.left,
       summary: membershipSentence(record, this.#options.wording),
       evidence: membershipEvidence(record),
     }))
@@ -270,9 +281,34 @@ export class StatusServer {
     return { schema: STATUS_SCHEMA, ...node, hasMajority: hasMajority(standingOf(node)), changes, availability }
   }
 
+  /** Everything that the status page shows. `usage` is missing until it has been read. */
+  async #readPage(): Promise<object> {
+    const { health, monitor } = this.#options
+    const checked = this.#check.refresh(await nodeReply(monitor.snapshot()))
+    await settledWithin(PAGE_WAIT_MS, Promise.all([checked, this.#usage()]))
+    const [status, ring, node] = await Promise.all([this.#status(), health.ring(), nodeReply(monitor.snapshot())])
+    const last = this.#lastUsage
+    const usage = last !== undefined && performance.now() - last.at < CHECK_VALID_MS ? last.usage : undefined
+    const current = {
+      ...ring,
+      lackingVotes: node.quorum.needed - node.quorum.total,
+      areServicesBlocked: usage?.counts !== undefined && (!usage.locks || usage.locks.staleReason !== undefined),
+    }
+    return { summary: summarize(current, this.#check.results(node)), status, usage }
+  }
+
+  async #readUsageWithRestart(): Promise<object> {
+    const restart = nodeReply(this.#options.monitor.snapshot()).then(
+      node => this.#check.restartProblems(node),
+      ({ message }: Error) => [message],
+    )
+    const [usage, restartProblems] = await Promise.all([this.#usage(), restart])
+    return { ...usage, restartProblems }
+  }
+
   async #readUsage(): Promise<object> {
     const { health } = this.#options
-    const [reading, restartProblems] = await Promise.all([health.usage(), this.#restart.reasons()])
+    const reading = await health.usage()
     const replicas = health.applicationReplicas().map(({ name, notReadyReason, isDurable, lag, application }) => ({
       name: name.slice(REPLICA_PREFIX.length),
       isReady: notReadyReason === undefined,
@@ -285,7 +321,9 @@ export class StatusServer {
     const { queueSeries: _, ...usage } = reading ?? {}
     const time = Date.now()
     const { showsNames } = health
-    return { schema: USAGE_SCHEMA, time, showsNames, restartProblems, replicas, ...withRepairCommands(usage, time) }
+    const result = { schema: USAGE_SCHEMA, time, showsNames, replicas, ...withRepairCommands(usage, time) }
+    this.#lastUsage = { at: performance.now(), usage: result }
+    return result
   }
 
   /**
@@ -336,53 +374,4 @@ function namesThisHost(host: string | undefined): boolean {
 
 function hostPort(address: string, port: number): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
-}
-
-// The result of the restart check for the status page. The check writes to every log, so requests share it, and a page
-// that stays open repeats that part ever less often. In: the check. Out: its reasons, within a bounded time.
-
-/** How long a result is reused. */
-const RESTART_SUMMARY_MS = 3000
-/** The interval between two writes doubles up to this while they are confirmed. */
-const SUMMARY_WRITE_MAX_MS = 60_000
-/** How long a request waits for a new result. The page gives up on a request after 4 s. */
-const WAIT_MS = 1500
-const UNFINISHED = ['the voters have not confirmed a write yet']
-
-export class RestartSummary {
-  readonly #check: (mayWrite: boolean) => Promise<HealthCheck>
-  #reasons: readonly string[] = []
-  #finishedAt = Number.NEGATIVE_INFINITY
-  #running: Promise<void> | undefined
-  #writeAt = 0
-  #writeIntervalMs = 0
-
-  /** `check` must not reject. */
-  constructor(check: (mayWrite: boolean) => Promise<HealthCheck>) {
-    this.#check = check
-  }
-
-  /** An unfinished check never counts as passed. */
-  async reasons(): Promise<readonly string[]> {
-    if (this.#running === undefined && performance.now() - this.#finishedAt > RESTART_SUMMARY_MS) {
-      const checked = this.#run().then(({ reasons }) => {
-        this.#reasons = reasons
-        this.#finishedAt = performance.now()
-        this.#running = undefined
-      })
-      this.#running = settledWithin(WAIT_MS, checked)
-    }
-    await this.#running
-    return this.#running === undefined || this.#reasons.length > 0 ? this.#reasons : UNFINISHED
-  }
-
-  async #run(): Promise<HealthCheck> {
-    const withoutWrite = await this.#check(false)
-    if (!withoutWrite.isOk || performance.now() < this.#writeAt) return withoutWrite
-    const result = await this.#check(true)
-    const doubledMs = Math.max(RESTART_SUMMARY_MS, 2 * this.#writeIntervalMs)
-    this.#writeIntervalMs = result.isOk ? Math.min(doubledMs, SUMMARY_WRITE_MAX_MS) : 0
-    this.#writeAt = performance.now() + this.#writeIntervalMs
-    return result
-  }
 }

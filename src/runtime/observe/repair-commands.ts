@@ -1,5 +1,6 @@
 // The commands that the status page suggests beside dead letters and long-held locks. In: a Usage, whose names may be
-// hidden. Out: the same with `commands` in those rows, which are safe to paste into a shell.
+// hidden. Out: the same with `commands` in those rows, which are safe to paste into a shell, and the
+// `effects` of each.
 
 import { type LockUsage, NAME_LENGTH_MAX, type QueueUsage, type Usage, type UsageList } from './usage.js'
 
@@ -9,6 +10,9 @@ const PROGRAM = 'corosync-services'
 /** A terminal acts on these, or copying changes them. Some shells read a backslash even between single quotes. */
 const UNQUOTABLE = /[\p{C}\\]|[^\P{Z} ]/u
 
+type Suggestion = readonly [command: string, effect: string]
+
+/** Adds `commands` and their `effects`, in the same order, to the rows that may need a repair. */
 export function withRepairCommands(usage: Usage, timeOfDay: number): Usage {
   return {
     ...usage,
@@ -19,22 +23,34 @@ export function withRepairCommands(usage: Usage, timeOfDay: number): Usage {
 
 function withCommands<Row>(
   list: UsageList<Row> | undefined,
-  commandsOf: (row: Row) => readonly string[] | undefined,
+  commandsOf: (row: Row) => readonly Suggestion[] | undefined,
 ): UsageList<Row> | undefined {
-  return list && { ...list, rows: list.rows.map(row => ({ ...row, commands: commandsOf(row) })) }
+  const extended = (row: Row): Row => {
+    const suggestions = commandsOf(row)
+    return { ...row, commands: suggestions?.map(([command]) => command), effects: suggestions?.map(([, text]) => text) }
+  }
+  return list && { ...list, rows: list.rows.map(extended) }
 }
 
-function lockCommands({ name, holders: [oldest] }: LockUsage, timeOfDay: number): readonly string[] | undefined {
+function lockCommands({ name, holders: [oldest] }: LockUsage, timeOfDay: number): readonly Suggestion[] | undefined {
   if (oldest === undefined || timeOfDay - oldest.since < LONG_HELD_MS) return undefined
-  const list = `${PROGRAM} session list ${firstOperand(name, 'LOCK')}`
+  const list: Suggestion = [
+    `${PROGRAM} session list ${firstOperand(name, 'LOCK')}`,
+    'Lists the sessions that hold this lock.',
+  ]
+  const effect =
+    'Only if the holder hangs: stops it by ending its session. It loses all its locks when its lease expires.'
   // Without names, an operator could not tell whose session the id would end.
-  return oldest.hasSession ? [list, `${PROGRAM} session end ${(name && oldest.sessionId) || 'ID'}`] : [list]
+  return oldest.hasSession ? [list, [`${PROGRAM} session end ${(name && oldest.sessionId) || 'ID'}`, effect]] : [list]
 }
 
-function queueCommands({ name, dead }: QueueUsage): readonly string[] | undefined {
+function queueCommands({ name, dead }: QueueUsage): readonly Suggestion[] | undefined {
   if (dead === 0) return undefined
   const queue = firstOperand(name, 'QUEUE')
-  return [`${PROGRAM} job list --state dead ${queue}`, `${PROGRAM} job retry ${queue} ID`]
+  return [
+    [`${PROGRAM} job list --state dead ${queue}`, 'Lists the dead letters with their ids.'],
+    [`${PROGRAM} job retry ${queue} ID`, 'Returns one to the queue, so that a worker runs it again.'],
+  ]
 }
 
 /** The placeholder stands for a name that is hidden, is cut, or cannot be an argument. */

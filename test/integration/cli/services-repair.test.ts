@@ -218,6 +218,8 @@ describe('the repair commands of corosync-services', { timeout: 600_000 }, () =>
       for (const { out, err } of results) assert.doesNotMatch(`${out}\n${err}`, CONTROLS)
     }
     assert.doesNotMatch(site.log.join('\n'), CONTROLS)
+    const [held] = withRepairCommands(usageOf(node), Date.now() + 2 * LONG_HELD_MS).locks!.rows
+    assert.match(Object(held).effects[1], /stops it by ending its session/)
     await poison('x'.repeat(300))
     assert.deepEqual(suggested(usageOf(node), NAMES[0], LONG_HELD_MS - 1), [])
     assert.match(`${suggested(usageOf(node), `${'x'.repeat(200)}…`)}`, /dead QUEUE,/)

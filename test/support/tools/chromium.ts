@@ -99,6 +99,19 @@ export class Chromium {
     await this.frame()
   }
 
+  /** Opens a URL in another tab of the same profile, which stays in the background. */
+  async openTab(url: string): Promise<void> {
+    await this.#command('Target.createTarget', { url, background: true })
+  }
+
+  /** The titles of all tabs. */
+  async titles(): Promise<string[]> {
+    const { targetInfos } = await this.#command('Target.getTargets')
+    return (targetInfos as { type: string; title: string }[]).flatMap(({ type, title }) =>
+      type === 'page' ? title : [],
+    )
+  }
+
   /** Waits until all pending rendering is done. */
   async frame(): Promise<void> {
     await this.evaluate('new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done(0))))')

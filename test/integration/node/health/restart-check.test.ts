@@ -5,14 +5,12 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { certifyServer } from '../../../../src/cli/services/certificates.js'
 import { waitUntilReady } from '../../../../src/cli/services/ready.js'
 import { loadedReplicas } from '../../../../src/coordination/service/service-replica.js'
 import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
 import { ClientListener, LISTENER_CALLS } from '../../../../src/node/access/listener.js'
 import { probeVoters } from '../../../../src/node/health/voter-probe.js'
-import { RestartSummary } from '../../../../src/node/status-page/status-server.js'
 import type { ReplicaDriver } from '../../../../src/replication/driver.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { makeSecrets } from '../../../support/access/secrets.js'
@@ -192,37 +190,5 @@ describe('the safe-to-restart check on real nodes', { skip: unless('loopback net
     const { 'node.checkRestart': _, ...table } = LISTENER_CALLS
     await ClientListener.start(node, secrets.listen, { table })
     await assert.rejects(ready(node, 60_000), /no call 'node\.checkRestart'/)
-  })
-})
-
-describe('the safe-to-restart summary on the status page', () => {
-  it('shares one check among requests, and does not report an unfinished check as passed', async t => {
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    let resolve = (_: typeof PASSED): void => {}
-    const promise = new Promise<typeof PASSED>(done => {
-      resolve = done
-    })
-    const check = t.mock.fn(() => promise)
-    const summary = new RestartSummary(check)
-    const early = summary.reasons()
-    t.mock.timers.runAll()
-    assert.match((await early).join(), /not confirmed/)
-    resolve(PASSED)
-    await nextTurn()
-    assert.deepEqual([await summary.reasons(), check.mock.callCount()], [[], 2])
-  })
-
-  it('makes its test writes less often while they succeed, and keeps showing a failed write', async t => {
-    let [nowS, isFrozen] = [0, false]
-    t.mock.method(performance, 'now', () => nowS * 1000)
-    const writes: number[] = []
-    const summary = new RestartSummary(async mayWrite => {
-      if (mayWrite) writes.push(nowS)
-      return mayWrite && isFrozen ? { isOk: false, reasons: ['frozen'] } : PASSED
-    })
-    for (; nowS < 220; nowS += 4) await summary.reasons()
-    assert.deepEqual(writes, [0, 4, 12, 24, 48, 96, 156, 216])
-    isFrozen = true
-    for (nowS = 276; nowS < 290; nowS += 4) assert.deepEqual(await summary.reasons(), ['frozen'])
   })
 })

@@ -1,0 +1,116 @@
+// One check of the cluster for all requests. It is work for every node, and its restart part writes to every log, so a
+// page that stays open repeats that part ever less often. In: the node's checks, and its snapshots. Out: the latest
+// results, while they are valid. Nothing runs without a request.
+
+import { settledWithin } from '../../connection/core/validation/wait-options.js'
+import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
+import type { Health } from '../health/api.js'
+import { type HealthResult, healthResult } from '../health/check/findings.js'
+import type { CheckResults } from '../health/check/summary.js'
+
+/** How long a result is reused. */
+const CHECK_REUSE_MS = 3000
+/** An older result is not shown, even if the next check has not answered. */
+export const CHECK_VALID_MS = 10_000
+/** The interval between two writes doubles up to this while they are confirmed. */
+const SUMMARY_WRITE_MAX_MS = 60_000
+/** How long a request waits for the reasons against a restart. */
+const RESTART_WAIT_MS = 1500
+const UNFINISHED = ['the voters have not confirmed a write yet']
+
+type Checks = Pick<Health, 'restartFindings' | 'checkCluster'>
+
+/** Runs the checks of the status page, one at a time. */
+export class SharedCheck {
+  readonly #checks: Checks
+  #latest: (CheckResults & { readonly at: number; readonly facts: string }) | undefined
+  #running: Promise<void> | undefined
+  #restartProblems: readonly string[] = []
+  #restartWait: Promise<void> | undefined
+  #writeAt = 0
+  #writeIntervalMs = 0
+
+  constructor(checks: Checks) {
+    this.#checks = checks
+  }
+
+  /** Starts a check if one is due, and settles when it ends. Never rejects. */
+  async refresh(node: NodeSnapshot): Promise<void> {
+    const facts = factsOf(node)
+    if (this.#running === undefined && this.#ageMs(facts) > CHECK_REUSE_MS) {
+      this.#running = this.#run(node.members, facts).finally(() => {
+        this.#running = undefined
+      })
+    }
+    return this.#running
+  }
+
+  /** Undefined if the latest check is old, or the node has seen a change since it began. */
+  results(node: NodeSnapshot): CheckResults | undefined {
+    return this.#ageMs(factsOf(node)) > CHECK_VALID_MS ? undefined : this.#latest
+  }
+
+  /** The reasons against a restart, within a bounded time. An unfinished check never counts as passed. */
+  async restartProblems(node: NodeSnapshot): Promise<readonly string[]> {
+    void this.refresh(node)
+    await this.#restartWait
+    return this.#restartWait === undefined || this.#restartProblems.length > 0 ? this.#restartProblems : UNFINISHED
+  }
+
+  #ageMs(facts: string): number {
+    return this.#latest?.facts === facts ? performance.now() - this.#latest.at : Number.POSITIVE_INFINITY
+  }
+
+  async #run(members: readonly number[], facts: string): Promise<void> {
+    const known = this.#latest?.facts === facts ? this.#latest.stops : undefined
+    // A write that was confirmed before a change proves nothing about the cluster after it.
+    if (this.#latest?.facts !== facts) [this.#writeAt, this.#writeIntervalMs] = [0, 0]
+    const mayWrite = performance.now() >= this.#writeAt
+    const restart = this.#checkRestart(mayWrite).then(reasons => {
+      this.#restartProblems = reasons
+      this.#restartWait = undefined
+      return reasons
+    })
+    this.#restartWait = settledWithin(RESTART_WAIT_MS, restart)
+    const judge = (without?: number): Promise<HealthResult> =>
+      this.#checks.checkCluster(without, () => restart).catch(failedCheck)
+    const [health, restartProblems] = await Promise.all([judge(), restart])
+    const isHealthy = health.status === 'ok' && restartProblems.length === 0
+    const latest = { health, restartProblems, facts, at: performance.now() }
+    this.#latest = { ...latest, stops: isHealthy ? known : undefined }
+    // These write too. With a quorum device they take seconds, so the other results do not wait for them.
+    if (!isHealthy || (known !== undefined && !mayWrite)) return
+    const stops = await Promise.all(members.map(async nodeId => [nodeId, await judge(nodeId)] as const))
+    this.#latest = { ...latest, stops: new Map(stops) }
+  }
+
+  async #checkRestart(mayWrite: boolean): Promise<readonly string[]> {
+    const withoutWrite = await this.#checks.restartFindings(false)
+    if (!withoutWrite.isOk || !mayWrite) return withoutWrite.reasons
+    const { isOk, reasons } = await this.#checks.restartFindings(true)
+    const doubledMs = Math.max(CHECK_REUSE_MS, 2 * this.#writeIntervalMs)
+    this.#writeIntervalMs = isOk ? Math.min(doubledMs, SUMMARY_WRITE_MAX_MS) : 0
+    this.#writeAt = performance.now() + this.#writeIntervalMs
+    return reasons
+  }
+}
+
+/** A change of any of these invalidates a check at once. */
+function factsOf({ ring, synchronised, nodes, quorum, links, rings, sickness }: NodeSnapshot): string {
+  return JSON.stringify([
+    ring,
+    synchronised,
+    quorum,
+    nodes.map(({ nodeId }) => nodeId),
+    links.map(({ connected }) => connected),
+    rings?.map(({ faulty }) => faulty),
+    sickness?.sick.map(({ nodeId, reason }) => [nodeId, reason]),
+  ])
+}
+
+function failedCheck({ message }: Error): HealthResult {
+  const summary = `the check has failed: ${message}`
+  return healthResult([
+    { status: 'unknown', kind: 'daemon', nodeIds: [], summary, remedy: 'read the log of this node' },
+  ])
+}
