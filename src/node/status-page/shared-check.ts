@@ -20,12 +20,18 @@ const UNFINISHED = ['the voters have not confirmed a write yet']
 
 type Checks = Pick<Health, 'restartFindings' | 'checkCluster'>
 
+/** When a result arrived, and the node's facts when its check began. */
+interface Stamp {
+  readonly at: number
+  readonly facts: string
+}
+
 /** Runs the checks of the status page, one at a time. */
 export class SharedCheck {
   readonly #checks: Checks
-  #latest: (CheckResults & { readonly at: number; readonly facts: string }) | undefined
+  #latest: (CheckResults & Stamp) | undefined
   #running: Promise<void> | undefined
-  #restartProblems: readonly string[] = []
+  #restart: ({ readonly reasons: readonly string[] } & Stamp) | undefined
   #restartWait: Promise<void> | undefined
   #writeAt = 0
   #writeIntervalMs = 0
@@ -37,7 +43,7 @@ export class SharedCheck {
   /** Starts a check if one is due, and settles when it ends. Never rejects. */
   async refresh(node: NodeSnapshot): Promise<void> {
     const facts = factsOf(node)
-    if (this.#running === undefined && this.#ageMs(facts) > CHECK_REUSE_MS) {
+    if (this.#running === undefined && ageMs(this.#latest, facts) > CHECK_REUSE_MS) {
       this.#running = this.#run(node.members, facts).finally(() => {
         this.#running = undefined
       })
@@ -47,18 +53,16 @@ export class SharedCheck {
 
   /** Undefined if the latest check is old, or the node has seen a change since it began. */
   results(node: NodeSnapshot): CheckResults | undefined {
-    return this.#ageMs(factsOf(node)) > CHECK_VALID_MS ? undefined : this.#latest
+    return ageMs(this.#latest, factsOf(node)) > CHECK_VALID_MS ? undefined : this.#latest
   }
 
   /** The reasons against a restart, within a bounded time. An unfinished check never counts as passed. */
   async restartProblems(node: NodeSnapshot): Promise<readonly string[]> {
     void this.refresh(node)
     await this.#restartWait
-    return this.#restartWait === undefined || this.#restartProblems.length > 0 ? this.#restartProblems : UNFINISHED
-  }
-
-  #ageMs(facts: string): number {
-    return this.#latest?.facts === facts ? performance.now() - this.#latest.at : Number.POSITIVE_INFINITY
+    const { reasons = [] } = this.#restart ?? {}
+    const isCurrent = this.#restartWait === undefined && ageMs(this.#restart, factsOf(node)) <= CHECK_VALID_MS
+    return isCurrent || reasons.length > 0 ? reasons : UNFINISHED
   }
 
   async #run(members: readonly number[], facts: string): Promise<void> {
@@ -67,7 +71,7 @@ export class SharedCheck {
     if (this.#latest?.facts !== facts) [this.#writeAt, this.#writeIntervalMs] = [0, 0]
     const mayWrite = performance.now() >= this.#writeAt
     const restart = this.#checkRestart(mayWrite).then(reasons => {
-      this.#restartProblems = reasons
+      this.#restart = { reasons, facts, at: performance.now() }
       this.#restartWait = undefined
       return reasons
     })
@@ -93,6 +97,10 @@ export class SharedCheck {
     this.#writeAt = performance.now() + this.#writeIntervalMs
     return reasons
   }
+}
+
+function ageMs(result: Stamp | undefined, facts: string): number {
+  return result?.facts === facts ? performance.now() - result.at : Number.POSITIVE_INFINITY
 }
 
 /** A change of any of these invalidates a check at once. */

@@ -126,6 +126,15 @@ describe('the shared check of the status page', () => {
     }
   })
 
+  it('does not report the passed restart check of an earlier ring while a slow check runs', async () => {
+    const check = new SharedCheck({
+      restartFindings: async () => ({ isOk: true, reasons: [] }),
+      checkCluster: () => new Promise(() => {}),
+    })
+    assert.deepEqual(await check.restartProblems(SNAPSHOT), [])
+    assert.match(`${await check.restartProblems({ ...SNAPSHOT, synchronised: false })}`, /not confirmed/)
+  })
+
   it('has no result after a new ring, a crash loop or too much time', async t => {
     const { world, check } = start(t)
     await check.refresh(SNAPSHOT)
