@@ -9,13 +9,15 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { RedisSite } from '../dist/test/support/failover/redis-site.js'
-import { Testbed } from '../dist/test/support/testbed/testbed.js'
+import { Testbed, until } from '../dist/test/support/testbed/testbed.js'
 import { Chromium } from '../dist/test/support/tools/chromium.js'
 
 const STATUS = '127.0.0.1:9644'
 const CLIENTS = ['web-1', 'web-2', 'worker-1', 'worker-2', 'cron-1', 'cron-2']
 /** Longer than the pause of lock grants at a first start. */
 const FIRST_GRANT_MS = 35_000
+/** The clients take seconds to store their data, and much longer on a busy machine. */
+const FILLED_MS = 120_000
 const root = fileURLToPath(new URL('..', import.meta.url))
 const [folder = '.', ...chosen] = process.argv.slice(2)
 
@@ -60,8 +62,22 @@ async function shop() {
     }
     browser = await Chromium.start({ host: testbed.host(1) })
     await browser.open(`http://${STATUS}/`)
-    await browser.shows(/one may be restarted.*carts\s+412.*cron-2/s)
+    const page = browser
+    let text = ''
+    /** @param {RegExp} wanted */
+    const shown = wanted =>
+      until(
+        `${wanted}`,
+        FILLED_MS,
+        async () => {
+          text = await page.evaluate('document.body.innerText')
+          return wanted.test(text) || undefined
+        },
+        () => text,
+      )
+    await shown(/carts\s+412.*cron-2/s)
     await sleep(10_000)
+    await shown(/one may be restarted/)
     await save(browser, 'status', 1200)
     const queues = `[...document.querySelectorAll('h2')].find(each => each.textContent === 'Queues').closest('section')`
     await save(browser, 'status-top', 1200, queues)

@@ -100,4 +100,16 @@ describe('the status page', { skip: interopSkip() }, () => {
     cluster.daemon(1).signal('SIGCONT')
     await browser.shows(/^(?!.*The node does not answer)/s)
   })
+
+  it('is not green beside a crash loop, although all nodes are up', async () => {
+    cluster.heal()
+    await cluster.settled()
+    for (let i = 0; i < 3; i++) {
+      await cluster.stop(3, 'SIGKILL')
+      await cluster.settled([1, 2])
+      cluster.start(3)
+      await cluster.settled()
+    }
+    await browser.shows(/Degraded\..*crash loop.*\nNodes\n.*3 of 3 votes/s)
+  })
 })

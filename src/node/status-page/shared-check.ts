@@ -11,9 +11,11 @@ import type { CheckResults } from '../health/check/summary.js'
 /** How long a result is reused. */
 const CHECK_REUSE_MS = 3000
 /** An older result is not shown, even if the next check has not answered. */
-export const CHECK_VALID_MS = 10_000
+export const CHECK_VALID_MS = 15_000
 /** The interval between two writes doubles up to this while they are confirmed. */
 const SUMMARY_WRITE_MAX_MS = 60_000
+/** The stops are judged only as often as the restart check writes. */
+const STOPS_VALID_MS = SUMMARY_WRITE_MAX_MS + 2 * CHECK_VALID_MS
 /** How long a request waits for the reasons against a restart. */
 const RESTART_WAIT_MS = 1500
 const UNFINISHED = ['the voters have not confirmed a write yet']
@@ -26,10 +28,12 @@ interface Stamp {
   readonly facts: string
 }
 
-/** Runs the checks of the status page, one at a time. */
+/** Runs the checks of the status page, and keeps their results. */
 export class SharedCheck {
   readonly #checks: Checks
   #latest: (CheckResults & Stamp) | undefined
+  #stops: (Pick<CheckResults, 'stops'> & Stamp) | undefined
+  #isJudgingStops = false
   #running: Promise<void> | undefined
   #restart: ({ readonly reasons: readonly string[] } & Stamp) | undefined
   #restartWait: Promise<void> | undefined
@@ -53,7 +57,9 @@ export class SharedCheck {
 
   /** Undefined if the latest check is old, or the node has seen a change since it began. */
   results(node: NodeSnapshot): CheckResults | undefined {
-    return ageMs(this.#latest, factsOf(node)) > CHECK_VALID_MS ? undefined : this.#latest
+    const facts = factsOf(node)
+    if (this.#latest === undefined || ageMs(this.#latest, facts) > CHECK_VALID_MS) return undefined
+    return { ...this.#latest, stops: ageMs(this.#stops, facts) > STOPS_VALID_MS ? undefined : this.#stops?.stops }
   }
 
   /** The reasons against a restart, within a bounded time. An unfinished check never counts as passed. */
@@ -66,7 +72,6 @@ export class SharedCheck {
   }
 
   async #run(members: readonly number[], facts: string): Promise<void> {
-    const known = this.#latest?.facts === facts ? this.#latest.stops : undefined
     // A write that was confirmed before a change proves nothing about the cluster after it.
     if (this.#latest?.facts !== facts) [this.#writeAt, this.#writeIntervalMs] = [0, 0]
     const mayWrite = performance.now() >= this.#writeAt
@@ -76,16 +81,22 @@ export class SharedCheck {
       return reasons
     })
     this.#restartWait = settledWithin(RESTART_WAIT_MS, restart)
-    const judge = (without?: number): Promise<HealthResult> =>
-      this.#checks.checkCluster(without, () => restart).catch(failedCheck)
-    const [health, restartProblems] = await Promise.all([judge(), restart])
-    const isHealthy = health.status === 'ok' && restartProblems.length === 0
-    const latest = { health, restartProblems, facts, at: performance.now() }
-    this.#latest = { ...latest, stops: isHealthy ? known : undefined }
-    // These write too. With a quorum device they take seconds, so the other results do not wait for them.
-    if (!isHealthy || (known !== undefined && !mayWrite)) return
-    const stops = await Promise.all(members.map(async nodeId => [nodeId, await judge(nodeId)] as const))
-    this.#latest = { ...latest, stops: new Map(stops) }
+    const checked = this.#checks.checkCluster(undefined, () => restart).catch(failedCheck)
+    const [health, restartProblems] = await Promise.all([checked, restart])
+    this.#latest = { health, restartProblems, facts, at: performance.now() }
+    if (health.status !== 'ok' || restartProblems.length > 0) this.#stops = undefined
+    else if (mayWrite || ageMs(this.#stops, facts) > STOPS_VALID_MS) void this.#judgeStops(members, facts)
+  }
+
+  /** These checks write too. With a quorum device they take seconds, so the next check does not wait for them. */
+  async #judgeStops(members: readonly number[], facts: string): Promise<void> {
+    if (this.#isJudgingStops) return
+    this.#isJudgingStops = true
+    const stops = await Promise.all(
+      members.map(async nodeId => [nodeId, await this.#checks.checkCluster(nodeId).catch(failedCheck)] as const),
+    )
+    this.#stops = { stops: new Map(stops), facts, at: performance.now() }
+    this.#isJudgingStops = false
   }
 
   async #checkRestart(mayWrite: boolean): Promise<readonly string[]> {

@@ -116,7 +116,7 @@ describe('the shared check of the status page', () => {
 
   it('writes less often while that succeeds, and keeps showing a failed write', async t => {
     const { world, check } = start(t)
-    for (; world.nowS < 220; world.nowS += 4) await check.refresh(SNAPSHOT)
+    for (; world.nowS < 220; world.nowS += 4) await check.refresh(SNAPSHOT).then(() => nextTurn())
     assert.deepEqual(world.writes, [0, 4, 12, 24, 48, 96, 156, 216])
     assert.deepEqual([...world.stops], world.writes)
     world.isFrozen = true
