@@ -19,7 +19,7 @@ export interface CheckResults {
   readonly stops?: ReadonlyMap<number, HealthResult> | undefined
 }
 
-/** What the node knows without a check. */
+/** The facts that the node has without a check. */
 export interface CurrentRing extends RingStanding {
   /** How many more votes the quorum provider needs. */
   readonly lackingVotes: number
