@@ -291,6 +291,7 @@ export class StatusServer {
     const usage = last !== undefined && performance.now() - last.at < CHECK_VALID_MS ? last.usage : undefined
     const current = {
       ...ring,
+      hasMajority: hasMajority(ring),
       lackingVotes: node.quorum.needed - node.quorum.total,
       areServicesBlocked: usage?.counts !== undefined && (!usage.locks || usage.locks.staleReason !== undefined),
     }

@@ -7,7 +7,6 @@ import { uncoveredLine } from '../../../replication/uncovered.js'
 import type { RingStanding } from '../../../runtime/observe/metrics.js'
 import { ringStallText } from '../../../runtime/observe/ring-stall.js'
 import { sentence } from '../../../runtime/observe/words.js'
-import { hasMajority } from '../standing.js'
 import type { Finding, HealthResult, HealthStatus } from './findings.js'
 
 /** The results of one check of the cluster. */
@@ -21,6 +20,7 @@ export interface CheckResults {
 
 /** The facts that the node has without a check. */
 export interface CurrentRing extends RingStanding {
+  readonly hasMajority: boolean
   /** How many more votes the quorum provider needs. */
   readonly lackingVotes: number
   /** True if this node has coordination services that cannot commit. Nothing else needs a majority of the voters. */
@@ -28,7 +28,7 @@ export interface CurrentRing extends RingStanding {
 }
 
 /** The fields after `state` are whole sentences, in the order in which they are read. They may be empty. */
-export interface Summary {
+export interface StatusSummary {
   readonly status: HealthStatus
   /** One or two words, which also fit the title of a tab. */
   readonly state: string
@@ -43,7 +43,7 @@ const STATES = { critical: 'Critical', warning: 'Degraded', unknown: 'Unknown' }
 const IF_IT_LASTS = 'If this lasts, run corosync-explain membership.'
 
 /** `results` is undefined unless a recent check has seen this ring. A check takes seconds, so an outage goes first. */
-export function summarize(ring: CurrentRing, results: CheckResults | undefined): Summary {
+export function summarize(ring: CurrentRing, results: CheckResults | undefined): StatusSummary {
   const outage = outageOf(ring)
   if (outage !== undefined) return { status: 'critical', ...outage, details: [] }
   if (results === undefined) {
@@ -68,12 +68,12 @@ export function summarize(ring: CurrentRing, results: CheckResults | undefined):
   }
 }
 
-function outageOf(ring: CurrentRing): Omit<Summary, 'status' | 'details'> | undefined {
+function outageOf(ring: CurrentRing): Omit<StatusSummary, 'status' | 'details'> | undefined {
   const { isForming, stallMs, isQuorate, members } = ring
   const waiting = { consequence: 'Calls wait.', remedy: IF_IT_LASTS }
   if (isForming) return { state: 'No ring', cause: 'A new ring is forming.', ...waiting }
   if (stallMs !== undefined) return { state: 'Stalled', cause: asSentence(ringStallText(stallMs)), ...waiting }
-  if (hasMajority(ring) || (isQuorate === undefined && !ring.areServicesBlocked)) return undefined
+  if (ring.hasMajority || (isQuorate === undefined && !ring.areServicesBlocked)) return undefined
   const voters = isQuorate === undefined && ring.voters.length > 0 ? ring.voters : ring.nodes
   const absent = voters.filter(nodeId => !members.includes(nodeId))
   const lacking =
@@ -88,7 +88,7 @@ function outageOf(ring: CurrentRing): Omit<Summary, 'status' | 'details'> | unde
   }
 }
 
-function healthy(ring: RingStanding, { health, stops }: CheckResults): Summary {
+function healthy(ring: RingStanding, { health, stops }: CheckResults): StatusSummary {
   const judged = [...(stops ?? [])]
   const allowed = judged.filter(([, { status }]) => status === 'ok').map(([nodeId]) => nodeId)
   const refusals = judged.filter(([nodeId]) => !allowed.includes(nodeId)).map(([, { summary }]) => summary)

@@ -16,6 +16,7 @@ const RING: CurrentRing = {
   nodes: ALL,
   voters: ALL,
   isQuorate: true,
+  hasMajority: true,
   isForming: false,
   lackingVotes: 0,
   areServicesBlocked: false,
@@ -53,7 +54,7 @@ describe('the summary of the status page', () => {
   })
 
   it('shows an outage whatever the last check has found', () => {
-    const alone = { members: [1], isQuorate: false, lackingVotes: 1 }
+    const alone = { members: [1], hasMajority: false, isQuorate: false, lackingVotes: 1 }
     assert.match(text(alone, passed()), /^critical: No quorum\. .* Calls fail\. Start node 2 or 3\./)
     assert.match(text({ ...alone, nodes: [1, 2, 3, 4], lackingVotes: 2 }), /Start nodes 2, 3 and 4\./)
     assert.match(text({ ...alone, isQuorate: undefined, areServicesBlocked: true }), /No majority.*Start node 2 or 3\./)
