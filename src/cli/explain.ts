@@ -52,7 +52,11 @@ export async function explain(all: readonly string[], terminal: Terminal): Promi
   try {
     return await run(all, terminal)
   } catch (error) {
-    if (!(error instanceof Failure) || !all.includes('health')) throw error
+    if (!(error instanceof Failure)) throw error
+    if (!all.includes('health')) {
+      terminal.err(error.message)
+      return error.status
+    }
     // A monitoring system reads only standard output, and would take 1 for a warning about the cluster.
     const { failedCheck } = await import('./explain-health.js')
     const problem = error.message.replace(/^corosync-\w+: |\n.*/gs, '')

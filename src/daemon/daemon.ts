@@ -51,7 +51,7 @@ export interface NodeParts {
   readonly tokenTimeoutMs: number
   /** Programs that start and stop with the node. */
   readonly programs: DaemonPrograms
-  /** What the availability agent contributes to the inspection of the host. Never rejects. */
+  /** The availability agent's part of the inspection of the host. Never rejects. */
   readonly inspectFailover?: () => Promise<Pick<HostInspection, 'lacksFencing' | 'faults' | 'soleServices'>>
   /** `restart` stops the node, and starts `nextNode`. If it is urgent, the node stops before its programs do. */
   readonly startExecutive: (listener: ExecutiveListener, restart: (isUrgent: boolean) => void) => ExecutiveHandle

@@ -231,7 +231,7 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
 
   it('warns of a quorum device on a node, and keeps that node running', async t => {
     const quorum = 'device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.77.1.1\nalgorithm: ffsplit\ntls: off\n}\n}'
-    const cluster = await ServiceCluster.create(['ours', 'ours'], { quorum }, { links: 2 })
+    const cluster = await ServiceCluster.create(['ours', 'ours'], { transport: 'knet', quorum }, { links: 2 })
     t.after(() => cluster.down())
     for (const node of cluster.nodes) cluster.start(node)
     await cluster.settled()

@@ -25,7 +25,7 @@ export function serverChecks(ipcPrefix: string): ServiceChecks {
   }
 }
 
-/** Why this host's replicas are not ready, and which are unused. Unlike the check before a restart, it writes nothing. */
+/** Why this host's replicas are not ready, and which are unused. Unlike the restart check, it writes nothing. */
 export async function inspectServer(
   ipcPrefix: string,
 ): Promise<{ readonly problems: readonly string[]; readonly unusedServices: readonly string[] }> {

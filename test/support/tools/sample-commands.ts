@@ -64,7 +64,7 @@ async function checkTool(program: string, args: readonly string[]): Promise<void
   const tool = TOOLS[program] ?? assert.fail(`${program} is misspelled, or missing from TOOLS`)
   const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
   const [error = ''] = (await outputOf(tool, [...own, ...INVALID_OPTIONS])).split('\n')
-  assert.ok(error.endsWith("invalid option -- '@'"), `${program} ${own.join(' ')}: ${error}`)
+  assert.ok(/invalid option -- '@'(\. See .* --help\.)?$/.test(error), `${program} ${own.join(' ')}: ${error}`)
   if (!WITH_SUBCOMMANDS.includes(tool)) return
   const usage = await outputOf(tool, ['--help'])
   const withArgument: readonly string[] = usage.match(/-[\w-]+(?= [A-Z])/g) ?? []

@@ -23,7 +23,8 @@ import { uncheckedText } from './unchecked.js'
 
 /**
  * A healthy cluster shows these for a moment: a spare link comes up a ping after the first, a reload reaches the nodes
- * one by one, a node may join between two queries, and a service may be failing over. So they count only if a second look confirms them.
+ * one by one, a node may join between two queries, and a service may be failing over. So they count only if a second
+ * look confirms them.
  */
 const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device', 'failover', 'program']
 const SECOND_LOOK_MS = 2000

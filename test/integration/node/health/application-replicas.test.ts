@@ -74,7 +74,7 @@ describe('the stop checks', () => {
       await ready(1)
       assert.deepEqual(await checkRestart(1), PASSED)
       assert.match((await health(1, 2)).text, /^OK: .*replica:seats would keep its majority\. Not checked: [^\n]*$/)
-      assert.match((await health(1)).text, /^OK: .*replica:seats is ready\.$/)
+      assert.match((await health(1)).text, /^OK: .*replica:seats is ready\. Not checked: your applications\.$/)
       await run(apps[2].replica.close())
       assert.match((await checkRestart(1)).reasons.join(), /^replica:seats: node 3 must \w+ the state before/)
       await assert.rejects(ready(1), /replica:seats: node 3 must/)
