@@ -11,12 +11,8 @@ import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.
 import type { ExecutiveListener } from '../runtime/executive/types.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
-import {
-  type AvailabilityReading,
-  availabilityFaults,
-  lacksFencing,
-  soleServicesOf,
-} from '../runtime/observe/availability-reading.js'
+import { type AvailabilityReading, failoverReport } from '../runtime/observe/availability-reading.js'
+import type { ServiceReport } from '../runtime/observe/member-report.js'
 import { sentence } from '../runtime/observe/words.js'
 import type { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { AddressFollower } from './address-follower.js'
@@ -106,15 +102,9 @@ export class DaemonNodes {
     }
   }
 
-  async #inspectFailover(nodeId: number): ReturnType<NonNullable<NodeParts['inspectFailover']>> {
-    if (this.#agent === undefined) return { soleServices: [] }
+  async #inspectFailover(nodeId: number): Promise<ServiceReport> {
     try {
-      const { metrics } = await this.availabilityReport()
-      return {
-        lacksFencing: lacksFencing(metrics),
-        faults: availabilityFaults(metrics),
-        soleServices: soleServicesOf(metrics, nodeId),
-      }
+      return failoverReport(this.#agent && (await this.availabilityReport()).metrics, nodeId)
     } catch (error) {
       const summary = `services cannot fail over: ${(error as Error).message}`
       return { faults: [{ status: 'warning', kind: 'failover', summary, remedy: "read the daemon's log there" }] }

@@ -13,12 +13,12 @@ import { residentMemory } from '../base/sys/available-memory.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { FLIGHT_SENTENCES } from '../base/wire/released-sentences.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
-import type { HostInspection } from '../runtime/executive/node-reporter.js'
 import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
 import type { FlightRecorder } from '../runtime/log/flight-recorder.js'
 import { logLines, recordedObjects } from '../runtime/log/flight-text.js'
 import type { Logger } from '../runtime/log/logger.js'
+import type { ServiceReport } from '../runtime/observe/member-report.js'
 import { MEMBERSHIP_SCHEMA, shortenedRecord } from '../runtime/observe/membership-record.js'
 import type { NodeMonitor } from '../runtime/observe/node-monitor.js'
 import { reportListening } from './background.js'
@@ -52,7 +52,7 @@ export interface NodeParts {
   /** Programs that start and stop with the node. */
   readonly programs: DaemonPrograms
   /** The availability agent's part of the inspection of the host. Never rejects. */
-  readonly inspectFailover?: () => Promise<Pick<HostInspection, 'lacksFencing' | 'faults' | 'soleServices'>>
+  readonly inspectFailover?: () => Promise<ServiceReport>
   /** `restart` stops the node, and starts `nextNode`. If it is urgent, the node stops before its programs do. */
   readonly startExecutive: (listener: ExecutiveListener, restart: (isUrgent: boolean) => void) => ExecutiveHandle
 }

@@ -2,6 +2,7 @@
 // or in the daemon of this host.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
+import type { ServiceReport } from '../../runtime/observe/member-report.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { MemberConnection } from './member-connection.js'
 import type { PeerControl } from './peer-control.js'
@@ -10,6 +11,8 @@ import type { ServiceAccess } from './service-client.js'
 export interface EngineListener {
   /** A node on this thread has stood still for its disk, while the thread kept running. */
   held?(ms: number): void
+  /** Asked when a health check surveys an embedded node. */
+  reportServices?(): ServiceReport
   /** A ring was formed and its services are synchronized. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void
   /** The node has stopped. `error` is undefined after `stop`. This is the last call. */

@@ -87,9 +87,9 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
   })
   const addressesOf = (nodeId: number): readonly string[] => peers.addressesOf(nodeId)
   const { servicesFolder } = setup
-  const inspect = async (folder: string): Promise<void> => {
-    const unwritableFolder = await findUnwritableFolder([folder])
-    run(() => reporter.inspected({ file: undefined, problems: [], unwritableFolder }))
+  const inspect = async (): Promise<void> => {
+    const unwritableFolder = await findUnwritableFolder(servicesFolder === undefined ? [] : [servicesFolder])
+    run(() => reporter.inspected({ file: undefined, problems: [], unwritableFolder, ...listener.reportServices?.() }))
   }
   const reporter: NodeReporter = new NodeReporter({
     setup,
@@ -97,7 +97,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     members: () => node.ring.members,
     links: { readings: driver.readings },
     now: () => driver.now(),
-    inspectionWanted: servicesFolder === undefined ? undefined : () => void inspect(servicesFolder),
+    inspectionWanted: () => void inspect(),
   })
   const node: ClusterNode = new ClusterNode({
     config: nodeConfig(setup),

@@ -59,6 +59,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     }
     const embedded: EmbeddedListener = {
       log,
+      reportServices: () => listener.reportServices?.(),
       rung: () => this.#mailboxes.rung(),
       ringChanged: (ring, members) => listener.ringChanged(ring, members),
       synchronized: () => this.#watchStalls(stallThresholdMs(setup.totem.tokenTimeoutMs)),

@@ -13,7 +13,7 @@ import {
 } from '../../coordination/server-connection/server-frames.js'
 import { askServerStatus, queryServer } from '../../coordination/server-connection/server-requests.js'
 import { listReplicas, votersNeverSeen } from '../../coordination/service/application-replicas.js'
-import { loadedReplicas } from '../../coordination/service/service-replica.js'
+import { type AnyServiceReplica, loadedReplicas } from '../../coordination/service/service-replica.js'
 import {
   type ReplicaExpectations,
   replicaReadiness,
@@ -23,7 +23,9 @@ import { storageOf } from '../../coordination/storage/service-storage.js'
 import { FEATURE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ApplicationReplica } from '../../replication/registry.js'
+import { failoverReport } from '../../runtime/observe/availability-reading.js'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
+import type { ServiceReport } from '../../runtime/observe/member-report.js'
 import {
   type ApplicationReading,
   type Durations,
@@ -53,7 +55,7 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
         {
           ...readingOf(name, driver, expectations),
           ...halt,
-          ...(stateId !== undefined && !isInUse && { isUnused: true }),
+          ...(isUnused({ driver, isInUse }) && { isUnused: true }),
           level,
           violations: violations.count,
           size: sizeOf(cluster, name),
@@ -63,6 +65,16 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   )
   // `localeCompare` would load the collation tables of ICU.
   return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** The services of an embedded node, for its report to a health check. */
+export function serviceReport(cluster: ClusterHandle): ServiceReport {
+  const unusedServices = [...loadedReplicas(cluster)].flatMap(([name, replica]) => (isUnused(replica) ? name : []))
+  return { ...failoverReport(cluster.context.availabilityReading?.(), cluster.nodeId), unusedServices }
+}
+
+function isUnused({ driver, isInUse }: Pick<AnyServiceReplica, 'driver' | 'isInUse'>): boolean {
+  return driver?.status.stateId !== undefined && !isInUse
 }
 
 function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size'] {

@@ -84,6 +84,7 @@ import { Cluster } from '../cluster/cluster.js'
 import { startHealth } from '../cluster/cluster-health.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
 import { healthSourceOf } from '../health/cluster-source.js'
+import { serviceReport } from '../health/replicas.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
@@ -415,6 +416,7 @@ async function onRing(
     try {
       connection = attach({
         ...listener,
+        reportServices: () => serviceReport(cluster),
         held: ms => RingPauses.of(cluster).held(ms),
         ended: error => listener.ended(error ?? engineControlOf(cluster).endReason),
       })

@@ -281,6 +281,7 @@ export class ExecutiveThread implements ExecutiveHandle {
       file: undefined,
       problems: [],
       unwritableFolder: await findUnwritableFolder(folders),
+      ...this.#listener.reportServices?.(),
     })
     const found = await (this.#listener.tasks?.inspectHost?.() ?? ofEmbeddedNode()).catch(() => undefined)
     const problems = found?.problems?.concat(this.ringId?.problem ?? [])

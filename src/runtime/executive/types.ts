@@ -6,6 +6,7 @@ import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/type
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { LogFilterState } from '../log/filter.js'
 import type { LogRecord } from '../log/record.js'
+import type { ServiceReport } from '../observe/member-report.js'
 import type { MembershipRecord } from '../observe/membership-record.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { NoticeRoute } from './death-notice.js'
@@ -47,6 +48,8 @@ export interface ExecutiveListener {
    * configuration or log files, and leaves the ring without waiting for the main thread.
    */
   readonly tasks?: MainThreadTasks
+  /** The services of an embedded node, for a health check. */
+  reportServices?(): ServiceReport | undefined
   log(record: LogRecord): void
   /** Called just before `synchronized`. */
   ringChanged?(ring: RingIdentity, members: readonly number[]): void

@@ -1,6 +1,6 @@
 // The metrics of services that fail over. In: the figures of the availability manager. Out: metric families.
 
-import type { HostFault } from './member-report.js'
+import type { HostFault, ServiceReport } from './member-report.js'
 
 interface ServiceReading {
   readonly name: string
@@ -42,8 +42,15 @@ export function lacksFencing(reading: AvailabilityReading | undefined): boolean 
   return typeof reading === 'object' && reading.lacksFencing === true
 }
 
-/** The faults for `corosync-explain health`. A service that an operator has locked, or has in maintenance, has none. */
-export function availabilityFaults(reading: AvailabilityReading | undefined): readonly HostFault[] {
+/** The facts for `corosync-explain health`. */
+export function failoverReport(reading: AvailabilityReading | undefined, nodeId: number): ServiceReport {
+  if (reading === 'unknown') return {}
+  const soleServices = (reading?.services ?? []).flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
+  return { lacksFencing: lacksFencing(reading), faults: availabilityFaults(reading), soleServices }
+}
+
+/** A service that an operator has locked, or has in maintenance, has no fault. */
+function availabilityFaults(reading: AvailabilityReading | undefined): readonly HostFault[] {
   if (typeof reading !== 'object') return []
   const services = reading.services.filter(({ isLocked, isMaintained }) => !isLocked && !isMaintained)
   const { nodes, fenceTests } = reading
@@ -60,12 +67,6 @@ export function availabilityFaults(reading: AvailabilityReading | undefined): re
     ...faults('warning', 'a stray copy of a service may run on', nodes.filter(({ copies }) => copies > 0)),
     ...faults('warning', 'the fence device fails its test for', fenceTests.flatMap(({ node, isOk }) => (isOk ? [] : { name: node }))),
   ]
-}
-
-/** Undefined if the state of the services is unknown. */
-export function soleServicesOf(reading: AvailabilityReading | undefined, nodeId: number): string[] | undefined {
-  if (reading === 'unknown') return undefined
-  return (reading?.services ?? []).flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
 }
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]

@@ -37,6 +37,9 @@ export interface MemberReport {
   readonly soleServices?: readonly string[] | undefined
 }
 
+/** The part of a report that comes from the replicas and the availability manager of a node. */
+export type ServiceReport = Pick<MemberReport, 'lacksFencing' | 'faults' | 'soleServices' | 'unusedServices'>
+
 /** A finding of the health check that a node has worded itself. */
 export interface HostFault {
   readonly status: 'critical' | 'warning' | 'unknown'
