@@ -92,8 +92,8 @@ async function askServers(
   ])
   if (ready === undefined) return healthResult([...new Set([...health.findings, late])], '', health.uncovered)
   const { unready } = ready
-  const isUnreachable = health.findings.some(({ kind }) => kind === 'daemon')
-  if (unready === undefined || isUnreachable) return health
+  // A critical fault also fails that check, which would seem to blame the servers that it has asked.
+  if (unready === undefined || health.status === 'critical') return health
   const isRepeated = ({ kind, status }: Finding): boolean => kind === 'services' && status === 'warning'
   const summary = `corosync-services --ready fails: ${unready}`
   const remedy = `${SEE_SERVICES}; if one was removed, update the credential file`

@@ -242,6 +242,24 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     await healthReaches(cluster.host(1), /^0 OK/, '--without', '2')
   })
 
+  it('warns of a host name that has moved, and the restarted daemon names the cause', async t => {
+    const cluster = await ServiceCluster.create(['ours', 'ours'], { transport: 'knet' })
+    t.after(() => cluster.down())
+    const hosts = join(cluster.host(2).directory, 'hosts')
+    writeFileSync(hosts, '10.77.0.2 host2\n')
+    assert.equal((await cluster.host(2).run('mount', ['--bind', hosts, '/etc/hosts'])).code, 0)
+    edit(cluster.host(2), 'ring0_addr: 10.77.0.2', 'ring0_addr: host2')
+    edit(cluster.host(2), 'name: n2', 'name: host2')
+    for (const node of cluster.nodes) cluster.start(node)
+    await cluster.settled()
+    assert.doesNotMatch(await healthOn(cluster.host(1)), /resolves/)
+    writeFileSync(hosts, '127.0.1.1 host2\n')
+    await healthReaches(cluster.host(1), /WARNING: on node 2 \(n2\): the name of node 2 now resolves to 127\.0\.1\.1/)
+    await cluster.stop(2)
+    cluster.start(2)
+    await cluster.logs(2, /gives this node the loopback address 127\.0\.1\.1/)
+  })
+
   it('warns of a node with another key, without a nodelist', async t => {
     const cluster = await ServiceCluster.create(['ours', 'ours'])
     t.after(() => cluster.down())

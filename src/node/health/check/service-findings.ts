@@ -77,10 +77,14 @@ export async function stoppedServiceFindings(session: ExplainSession, view: Clus
 
 export function serviceFindings(
   view: ClusterView,
-  { problems, warnings = [], shortages, isBlocked }: ServiceProblems,
+  { problems, warnings = [], shortages, isBlocked: wasBlocked }: ServiceProblems,
   replicas: ReadonlyMap<string, readonly number[]>,
 ): Finding[] {
   const kind = 'services'
+  // The services may have been probed before the ring lost its majority.
+  const voters = view.listed.filter(({ isVoter }) => isVoter)
+  const absent = voters.filter(({ nodeId }) => !view.members.includes(nodeId))
+  const isBlocked = wasBlocked || (view.quorum?.provider === '' && 2 * absent.length > voters.length)
   const state = isBlocked ? 'are unavailable on this node' : 'are not ready'
   const own = problems.map(
     (problem): Finding => ({
