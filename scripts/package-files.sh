@@ -100,6 +100,9 @@ stage_documents() {
   # Distributions forbid env as an interpreter.
   sed -i '1s|^#!/usr/bin/env bash$|#!/bin/bash|' "$documents"/examples/*/*.sh
   cp -r docs/* "$documents/"
+  find "$documents" -name '*.md' -exec sed -Ei 's#\]\(\.\./((\.\./)*spec/)#](\1#g' {} +
+  cp -r spec "$documents/"
+  sed -Ei 's#\]\(\.\./docs/#](../#g; s#\]\(\.\./conf/#](../examples/#g' "$documents"/spec/*.md
   mv "$documents/README.md" "$documents/index.md"
   cp README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
   # The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
@@ -108,7 +111,7 @@ stage_documents() {
     s#\]\(\.\./([A-Z]+\.md)#](\1#g' "$documents"/*.md
   sed -Ei 's#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g
     s#\]\(\.\./\.\./(conf|examples)/#](../examples/#g
-    s#\]\(\.\./\.\./([A-Z]+\.md)#](../\1#g' "$documents"/{how-to,reference,internals,spec}/*.md
+    s#\]\(\.\./\.\./([A-Z]+\.md)#](../\1#g' "$documents"/{how-to,reference,internals}/*.md
   { cat LICENSE && printf '\n\n' && cat NOTICE; } >"$documents/copyright"
 }
 

@@ -18,7 +18,7 @@ umask 022
 
 # Any difference counts, because a checkout or a copy may bring older files.
 state_of_sources() {
-  local sources=(bin c conf docs examples man packaging scripts ./*.md ./package*.json build/config.sh)
+  local sources=(bin c conf docs examples man packaging scripts spec ./*.md ./package*.json build/config.sh)
   [ ! -d src ] || sources+=(src)
   find "${sources[@]}" -path c/build -prune -o -type f -printf '%p %s %T@\n' | LC_ALL=C sort | cksum
 }

@@ -1,4 +1,4 @@
-/* Section iterations (docs/spec/sa-calls.md, section 6). Each call of the server is a linearizable read, so descriptors
+/* Section iterations (spec/sa-calls.md, section 6). Each call of the server is a linearizable read, so descriptors
  * are fetched in batches. A batch is used only while the program cannot know of a deletion that followed its read. */
 #include "ckpt-iteration.h"
 

@@ -22,7 +22,7 @@ struct session {
 	struct flag selection;
 	/* The server has callbacks or an error for this session, or the connection is lost. */
 	_Atomic bool is_pending;
-	/* The server supports section 9 of docs/spec/sa-calls.md. */
+	/* The server supports section 9 of spec/sa-calls.md. */
 	bool has_shortcuts;
 	/* The session uses section 10. */
 	bool is_pipelined;

@@ -1,4 +1,4 @@
-/* saEvtEventPublish, which may be pipelined (docs/spec/sa-calls.md, section 10). */
+/* saEvtEventPublish, which may be pipelined (spec/sa-calls.md, section 10). */
 #include "evt-publish.h"
 
 #include <pthread.h>

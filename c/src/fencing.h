@@ -1,4 +1,4 @@
-/* Keeps a process that has lost a lock or its active role from changing checkpoints (docs/spec/sa-calls.md, sections 8
+/* Keeps a process that has lost a lock or its active role from changing checkpoints (spec/sa-calls.md, sections 8
  * and 12). The server does that while it runs, but its successor knows nothing of what ended with it. So the checkpoint
  * library asks the lock and AMF libraries before each change. */
 #ifndef FENCING_H

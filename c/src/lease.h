@@ -1,4 +1,4 @@
-/* The timer of a connection whose sessions hold locks (docs/spec/sa-calls.md, section 8). A frozen server cannot report
+/* The timer of a connection whose sessions hold locks (spec/sa-calls.md, section 8). A frozen server cannot report
  * a lost lock, so the library watches the time itself. Call these functions with the state locked. */
 #ifndef LEASE_H
 #define LEASE_H

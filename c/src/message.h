@@ -1,4 +1,4 @@
-/* Decodes the frames of the call protocol (docs/spec/calls.md). In: untrusted bytes. Out: a tree of values. The
+/* Decodes the frames of the call protocol (spec/calls.md). In: untrusted bytes. Out: a tree of values. The
  * accessors accept NULL and values of the wrong kind, and then return NULL or 0. */
 #ifndef MESSAGE_H
 #define MESSAGE_H

@@ -1,4 +1,4 @@
-/* The callbacks that the server has pushed to a session (docs/spec/sa-calls.md, section 9). The caller locks. */
+/* The callbacks that the server has pushed to a session (spec/sa-calls.md, section 9). The caller locks. */
 #ifndef PUSHED_H
 #define PUSHED_H
 

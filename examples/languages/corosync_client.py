@@ -1,4 +1,4 @@
-"""A client of the coordination services (docs/spec/calls.md). Only sessions and workers need other files."""
+"""A client of the coordination services (spec/calls.md). Only sessions and workers need other files."""
 
 from __future__ import annotations
 

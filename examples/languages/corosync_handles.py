@@ -1,4 +1,4 @@
-"""Runs the calls of docs/spec/coordination-calls.md in sessions. Handles are local, because those of a server end with
+"""Runs the calls of spec/coordination-calls.md in sessions. Handles are local, because those of a server end with
 the connection. All state belongs to an event loop in a background thread, which runs while the program works."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decides whether a client may use a server (docs/spec/calls.md, "Histories"). In: the history that the client has
+"""Decides whether a client may use a server (spec/calls.md, "Histories"). In: the history that the client has
 used, that of the server, and what the client knows of the other servers. Out: one verdict. It does no I/O."""
 
 from __future__ import annotations

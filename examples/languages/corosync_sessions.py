@@ -1,4 +1,4 @@
-"""Connections and sessions for corosync_client.py (docs/spec/sessions.md). In: calls. Out: the same calls, repeated
+"""Connections and sessions for corosync_client.py (spec/sessions.md). In: calls. Out: the same calls, repeated
 on other servers until they have a result. Each service has its own connection. Must not know what the calls mean."""
 
 from __future__ import annotations

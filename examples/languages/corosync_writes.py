@@ -1,4 +1,4 @@
-"""The writes of one session that have no outcome yet, in order (docs/spec/sessions.md, "Writes"). In: writes, and what
+"""The writes of one session that have no outcome yet, in order (spec/sessions.md, "Writes"). In: writes, and what
 became of their requests. Out: the writes to send now. It does no I/O."""
 
 from __future__ import annotations

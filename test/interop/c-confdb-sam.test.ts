@@ -1,4 +1,4 @@
-// libconfdb and libsam under the sanitizers, on both engines (docs/spec/confdb.md, docs/spec/sam.md).
+// libconfdb and libsam under the sanitizers, on both engines (spec/confdb.md, spec/sam.md).
 
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'

@@ -1,4 +1,4 @@
-// Comments cite the specification: `(spec: totem 4.7 step 8, config 9)` names sections of docs/spec. Each of them has
+// Comments cite the specification: `(spec: totem 4.7 step 8, config 9)` names sections of spec. Each of them has
 // to exist, and a citation in another form fails, so that none is passed over.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const SPECIFICATION = join(ROOT, 'docs/spec')
+const SPECIFICATION = join(ROOT, 'spec')
 const FOLDERS = ['src', 'test', 'bench', 'examples']
 /** This file is skipped, because its citations are wrong on purpose. */
 const THIS_FILE = 'test/unit/citations.test.ts'

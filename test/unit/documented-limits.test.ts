@@ -14,7 +14,7 @@ import { pagesBelow } from '../support/tools/page-links.js'
 import { SourceConstants } from '../support/tools/source-constants.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const GENERATED_OR_INTERNAL = /^(spec\/|internals\/|reference\/(configuration|performance)\.md)/
+const GENERATED_OR_INTERNAL = /^(internals\/|reference\/(configuration|performance)\.md)/
 const PAGES = pagesBelow(join(ROOT, 'docs')).filter(page => !GENERATED_OR_INTERNAL.test(page))
 
 const DAY_MS = 86_400_000

@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
 const pages = [
   ...readdirSync(ROOT).filter(name => name.endsWith('.md')),
-  ...['docs', 'test/data'].flatMap(folder => pagesBelow(join(ROOT, folder)).map(page => join(folder, page))),
+  ...['docs', 'spec', 'test/data'].flatMap(folder => pagesBelow(join(ROOT, folder)).map(page => join(folder, page))),
 ]
 const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { files: readonly string[] }
 
@@ -41,7 +41,7 @@ describe('the manual', () => {
   /** A row of the table of stored formats in CONTRIBUTING.md. */
   const STORED_FORMATS = /^\| `[0-9a-f]{7,}` \|/
   /** These also have levels of escalation, flow control or compression. */
-  const WITH_OTHER_LEVELS = ['ais', 'ipc', 'knet', 'stream-socket'].map(name => `docs/spec/${name}.md`)
+  const WITH_OTHER_LEVELS = ['ais', 'ipc', 'knet', 'stream-socket'].map(name => `spec/${name}.md`)
   const OLD_RELEASE = /(?<![\d.])0\.[1-4]\.0(?!\.?\d)|\b(?:release|version|corosync-ts) 0\.[1-4]\b/i
   const OLD_LEVEL = /\blevels? [1-7]\b/i
   const OLD_FEATURE_LEVEL = /feature[ _]levels?[:= ]+[1-7]\b/i

@@ -1,4 +1,4 @@
-/* libcfg. The messages are in docs/spec/services.md, section 6. */
+/* libcfg. The messages are in spec/services.md, section 6. */
 #include <corosync/cfg.h>
 
 #include <stdlib.h>

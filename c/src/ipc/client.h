@@ -1,4 +1,4 @@
-/* A client of one service on the daemon's stream socket (docs/spec/stream-socket.md): handles, calls and dispatch.
+/* A client of one service on the daemon's stream socket (spec/stream-socket.md): handles, calls and dispatch.
  * It knows only the headers of messages. All functions are thread-safe, start no thread and raise no signal. A child of
  * fork inherits the idle handles; only one process may use each, and the other may finalize it. */
 #ifndef IPC_CLIENT_H

@@ -1,4 +1,4 @@
-/* libconfdb: marshals the calls of confdb.h (docs/spec/confdb.md). The daemon has all state, even that of cursors. */
+/* libconfdb: marshals the calls of confdb.h (spec/confdb.md). The daemon has all state, even that of cursors. */
 #include <corosync/confdb.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What the files of libcpg share. The messages are in docs/spec/services.md, section 2. */
+/* What the files of libcpg share. The messages are in spec/services.md, section 2. */
 #ifndef IPC_CPG_STATE_H
 #define IPC_CPG_STATE_H
 

@@ -1,4 +1,4 @@
-/* Finds the daemon's stream socket, and opens the connections of a handle (docs/spec/stream-socket.md, 1 and 3). */
+/* Finds the daemon's stream socket, and opens the connections of a handle (spec/stream-socket.md, 1 and 3). */
 #ifndef IPC_HANDSHAKE_H
 #define IPC_HANDSHAKE_H
 

@@ -1,4 +1,4 @@
-/* libquorum. The messages are in docs/spec/services.md, section 3. */
+/* libquorum. The messages are in spec/services.md, section 3. */
 #include <corosync/quorum.h>
 
 #include "client.h"

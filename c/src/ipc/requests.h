@@ -1,4 +1,4 @@
-/* The request connection: requests, responses and flow control (docs/spec/stream-socket.md, 4 and 5). After an error
+/* The request connection: requests, responses and flow control (spec/stream-socket.md, 4 and 5). After an error
  * that leaves the stream out of step, it is lost for good. Not thread-safe. */
 #ifndef IPC_REQUESTS_H
 #define IPC_REQUESTS_H

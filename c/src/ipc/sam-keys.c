@@ -10,7 +10,7 @@
 #include "client.h"
 #include "system.h"
 
-/* The requests of cmap, their offsets and value types (docs/spec/services.md, 7.1). */
+/* The requests of cmap, their offsets and value types (spec/services.md, 7.1). */
 enum { SET = 0, DELETE = 1 };
 enum { KEY_SIZE = 16, KEY = 24, VALUE_SIZE = 280, VALUE_TYPE = 288, REQUEST_BYTES = 296 };
 enum { TYPE_U64 = 8, TYPE_STRING = 11 };

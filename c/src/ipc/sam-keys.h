@@ -1,4 +1,4 @@
-/* Publishes the state of a supervised process as resources.process.PID.* (docs/spec/sam.md). A process of its own, the
+/* Publishes the state of a supervised process as resources.process.PID.* (spec/sam.md). A process of its own, the
  * reporter, writes the keys, so that a frozen daemon cannot stop the supervisor. Without keys_open, nothing happens. */
 #ifndef SAM_KEYS_H
 #define SAM_KEYS_H

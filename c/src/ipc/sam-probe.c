@@ -6,7 +6,7 @@
 #include "handshake.h"
 #include "system.h"
 
-/* A request of cmap (docs/spec/services.md, 7.1). */
+/* A request of cmap (spec/services.md, 7.1). */
 enum { GET = 2, KEY_SIZE = 16, KEY = 24, ROOM = 280, REQUEST_BYTES = 288, VALUE = 40, RESPONSE_BYTES = 44 };
 
 #define PROBE_MS 250

@@ -1,4 +1,4 @@
-/* The parent process of libsam, and what its child sends to it (docs/spec/sam.md). */
+/* The parent process of libsam, and what its child sends to it (spec/sam.md). */
 #ifndef SAM_SUPERVISOR_H
 #define SAM_SUPERVISOR_H
 

@@ -1,4 +1,4 @@
-/* libsam: the calls of sam.h, in the supervised process (docs/spec/sam.md). After sam_start they may be made from a
+/* libsam: the calls of sam.h, in the supervised process (spec/sam.md). After sam_start they may be made from a
  * signal handler, so they allocate nothing, and block signals while they hold the lock. */
 #include <errno.h>
 #include <poll.h>

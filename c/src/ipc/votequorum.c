@@ -1,4 +1,4 @@
-/* libvotequorum. The messages, in docs/spec/services.md, section 4, number flags and states as corosync 3 does. */
+/* libvotequorum. The messages, in spec/services.md, section 4, number flags and states as corosync 3 does. */
 #include <corosync/votequorum.h>
 
 #include "client.h"

@@ -1,5 +1,5 @@
 // A history of clients with sessions, while servers, clients and the network fail. In: a seed. Out: counts of what has
-// happened. Throws an AssertionError when a guarantee of docs/spec/sessions.md is broken.
+// happened. Throws an AssertionError when a guarantee of spec/sessions.md is broken.
 
 import assert from 'node:assert/strict'
 import { encodeWith } from '../../../src/connection/codecs/codecs.js'
