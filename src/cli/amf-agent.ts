@@ -26,6 +26,8 @@ import type { Availability } from '../failover/api.js'
 import { AmfManager } from '../failover/manager/manager.js'
 import { stopTimeOf } from '../failover/manager/times.js'
 import type { Cluster } from '../node/cluster/cluster.js'
+import { findStopVerdicts } from '../node/cluster/restart-check.js'
+import { serviceReport } from '../node/health/replicas.js'
 import { connect } from '../node/startup/connect.js'
 import { isDivergedError } from '../replication/majority/halt-errors.js'
 import { holdAgentReplicas } from './services/agent-replicas.js'
@@ -57,6 +59,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   process.on('message', (message: AgentInput) => {
     if (message === REPORT_REQUEST)
       process.send?.({ report: { ...availabilityReport(service), metrics: reading() } } satisfies AgentNotice)
+    else if ('question' in message) void answer(cluster, message.question, message.stopOf)
     else if ('routes' in message) service.stopNotices.setRoutes(message.routes)
     else if ('stopNotice' in message) service.stopNotices.received(Buffer.from(message.stopNotice, 'hex'))
   })
@@ -85,6 +88,12 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
     clearInterval(awake)
     if (process.connected) process.disconnect()
   }
+}
+
+/** After an error, the daemon's time limit ends its wait. */
+async function answer(cluster: Cluster, question: number, stopOf: number | undefined): Promise<void> {
+  const found = stopOf === undefined ? serviceReport(cluster) : await findStopVerdicts(cluster, stopOf).catch(() => {})
+  if (found && process.connected) process.send?.({ question, answer: found } satisfies AgentNotice, () => {})
 }
 
 /** Waits until the cluster's model includes this node, then starts the agent. */

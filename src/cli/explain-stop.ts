@@ -1,6 +1,7 @@
 // The services' verdicts for `corosync-explain health --without` on a host whose replicas are in other processes than a
 // coordination server, such as the availability agent. This process then opens replicas too, as `--ready` does.
 
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { findStopVerdicts } from '../node/cluster/restart-check.js'
 import type { StopVerdict } from '../node/health/check/service-findings.js'
 import { completeStatus, isHeldByOthers, statusOnServer, untilReady } from '../node/operations/readiness.js'
@@ -24,8 +25,11 @@ async function openAndProbe(nodeId: number): Promise<readonly StopVerdict[]> {
       (await completeStatus(cluster)).find(({ storage }) => storage === 'unknown')?.service
     // The verdict on a replica without the state says why it has none.
     await untilReady(lacking, { waitMs: OPEN_MS }).catch(() => {})
-    // This process cannot see whether the others on its host use a service.
-    return (await findStopVerdicts(cluster, nodeId)).map(verdict => ({ ...verdict, isUnused: false }))
+    const [verdicts, processes] = await Promise.all([findStopVerdicts(cluster, nodeId), cluster.cpg.processes()])
+    // The availability agent reports its own use. A process beside it and this one is a client.
+    const hasClient = (service: string): boolean =>
+      processes.filter(one => one.group === SHARED_GROUP_PREFIX + service && one.nodeId === cluster.nodeId).length > 2
+    return verdicts.map(verdict => (hasClient(verdict.service) ? { ...verdict, isUnused: false } : verdict))
   } finally {
     await cluster.close()
   }

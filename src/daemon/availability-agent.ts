@@ -8,14 +8,18 @@ import { inheritedNodeFlags } from '../base/sys/jit.js'
 import { packageFile } from '../base/sys/package-files.js'
 import { startProcess } from '../base/sys/start-process.js'
 import { AGENT_CLOSE_MS } from '../failover/manager/times.js'
+import type { StopVerdict } from '../node/health/check/service-findings.js'
 import type { NoticeRoute } from '../runtime/executive/death-notice.js'
 import type { Logger } from '../runtime/log/logger.js'
+import type { ServiceReport } from '../runtime/observe/member-report.js'
 import { PROGRAM_STOP_MS } from './service-programs.js'
 
 const PROGRAM = packageFile('bin/corosync-amf')
 const PAUSE_MS = 500
 /** The timeout for a report, after which the status page says that the agent does not respond. */
 const REPORT_MS = 2000
+/** Longer than the agent waits for the voters. */
+const VERDICTS_MS = 4000
 /** The guard process kills a hung agent. If the guard hangs too, the daemon kills the agent this much later. */
 const WATCH_MS = 500
 const PAUSE_MAX_MS = 60_000
@@ -29,6 +33,8 @@ export const REPORT_REQUEST = 'report'
 /** A message from the daemon to the agent. */
 export type AgentInput =
   | typeof REPORT_REQUEST
+  /** A question of the health check: the verdicts on the stop of a node, or else the report on the services. */
+  | { readonly question: number; readonly stopOf?: number }
   /** Where the guard sends this node's stop notice. */
   | { readonly routes: readonly NoticeRoute[] }
   /** A stop notice that this node has received, in hexadecimal. */
@@ -39,6 +45,7 @@ export type AgentNotice =
   | { readonly level: LogLevel; readonly message: string }
   /** The answer to a REPORT_REQUEST. */
   | { readonly report: object }
+  | { readonly question: number; readonly answer: object }
   /** A heartbeat, with the timeout for the next heartbeat and the time that the components may take to stop. */
   | { readonly hangMs: number; readonly stopMs: number }
 
@@ -72,6 +79,9 @@ export class AvailabilityAgent {
   #ended: () => void = () => {}
   /** The callbacks that wait for the next report. */
   #waiting: ((report: object) => void)[] = []
+
+  readonly #questions = new Map<number, (answer: object) => void>()
+  #lastQuestion = 0
 
   constructor(options: AvailabilityAgentOptions) {
     this.#options = options
@@ -108,15 +118,34 @@ export class AvailabilityAgent {
 
   /** Requests the agent's view of all applications, for the availability page. */
   report(): Promise<object> {
+    return this.#ask(REPORT_REQUEST, REPORT_MS, resolve => this.#waiting.push(resolve))
+  }
+
+  serviceReport(): Promise<ServiceReport> {
+    return this.#question({}, REPORT_MS)
+  }
+
+  /** The agent holds the replicas of this host until a coordination server starts. */
+  stopVerdicts(stopOf: number): Promise<readonly StopVerdict[]> {
+    return this.#question({ stopOf }, VERDICTS_MS) as Promise<readonly StopVerdict[]>
+  }
+
+  #question(about: { readonly stopOf?: number }, limitMs: number): Promise<object> {
+    const question = ++this.#lastQuestion
+    const answer = this.#ask({ question, ...about }, limitMs, resolve => this.#questions.set(question, resolve))
+    return answer.finally(() => this.#questions.delete(question))
+  }
+
+  #ask(request: AgentInput, limitMs: number, expect: (resolve: (answer: object) => void) => void): Promise<object> {
     return new Promise((resolve, reject) => {
       if (this.#child?.connected !== true)
         throw new Error('the agent of this node is not running; see the log for the cause')
-      const timer = setTimeout(() => reject(new Error('the agent of this node is not responding')), REPORT_MS)
-      this.#waiting.push(report => {
+      const timer = setTimeout(() => reject(new Error('the agent of this node is not responding')), limitMs)
+      expect(answer => {
         clearTimeout(timer)
-        resolve(report)
+        resolve(answer)
       })
-      this.#send(REPORT_REQUEST)
+      this.#send(request)
     })
   }
 
@@ -138,6 +167,7 @@ export class AvailabilityAgent {
 
   #received(message: AgentNotice): void {
     if ('level' in message) this.#log(message.level, message.message)
+    else if ('answer' in message) this.#questions.get(message.question)?.(message.answer)
     else if ('stopMs' in message) {
       this.#leftMs = message.hangMs + WATCH_MS
       this.#stopMs = message.stopMs

@@ -6,12 +6,13 @@ import { basename, dirname, resolve } from 'node:path'
 import { hostReportOf, readMarker } from '../coordination/storage/host-marker.js'
 import { configuredFolderIn } from '../coordination/storage/service-directories.js'
 import type { Configuration } from '../engine/config/types.js'
+import type { StopVerdict } from '../node/health/check/service-findings.js'
 import type { startExecutive } from '../runtime/executive/handle.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { ExecutiveListener } from '../runtime/executive/types.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
-import { type AvailabilityReading, failoverReport } from '../runtime/observe/availability-reading.js'
+import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
 import type { ServiceReport } from '../runtime/observe/member-report.js'
 import { sentence } from '../runtime/observe/words.js'
 import type { EngineRecording } from '../runtime/recorder/engine-recording.js'
@@ -51,6 +52,11 @@ export class DaemonNodes {
     return this.#agent?.report() ?? Promise.reject(new Error('the availability manager is no longer enabled'))
   }
 
+  /** Empty without an agent that replies. */
+  async agentStopVerdicts(nodeId: number): Promise<readonly StopVerdict[]> {
+    return (await this.#agent?.stopVerdicts(nodeId).catch(() => undefined)) ?? []
+  }
+
   async prepare(configuration: Configuration, recording?: EngineRecording): Promise<NodeParts> {
     const { configFile: path, directory, environment, logger, addresses, startThread } = this.#options
     const loopback = loopbackFault(configuration)
@@ -62,7 +68,7 @@ export class DaemonNodes {
       live: new LiveConfiguration({ start: configuration, path, directory, environment, logger, addresses }),
       tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
       programs: this.#programsOf(configuration),
-      inspectFailover: () => this.#inspectFailover(configuration.nodeId),
+      inspectFailover: () => this.#inspectFailover(),
       startExecutive: (listener, restart) => {
         const node = { rebind: (address: string) => executive.rebind?.(address), restart }
         const follower = new AddressFollower(configuration, addresses, node, (...line) => logger.log(...line))
@@ -102,9 +108,9 @@ export class DaemonNodes {
     }
   }
 
-  async #inspectFailover(nodeId: number): Promise<ServiceReport> {
+  async #inspectFailover(): Promise<ServiceReport> {
     try {
-      return failoverReport(this.#agent && (await this.availabilityReport()).metrics, nodeId)
+      return (await this.#agent?.serviceReport()) ?? { soleServices: [] }
     } catch (error) {
       const summary = `services cannot fail over: ${(error as Error).message}`
       return { faults: [{ status: 'warning', kind: 'failover', summary, remedy: "read the daemon's log there" }] }

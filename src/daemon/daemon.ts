@@ -121,7 +121,7 @@ export class Daemon {
         readConfiguration: () => live.read(),
         inspectHost: async () => {
           const [found, failover] = await Promise.all([live.inspectHost(), inspectFailover?.()])
-          return { ...found, ...failover, faults: [...(failover?.faults ?? []), ...(found.faults ?? [])] }
+          return { ...failover, ...found, faults: [...(failover?.faults ?? []), ...(found.faults ?? [])] }
         },
         reopenLogFiles: () => live.reopenLogFiles(),
         loggingChanged: entries => {

@@ -32,8 +32,9 @@ export function movedNameFaults(inUse: Members, now: Members): readonly HostFaul
     return addresses.flatMap((address, link): HostFault[] => {
       if (!before[link] || before[link] === address) return []
       const change = address === '' ? 'no longer resolves' : `now resolves to ${address}`
-      const summary = `the name of node ${nodeId} ${change}, but the ring uses ${before[link]}, so a restarted daemon may not rejoin`
-      return [{ status: 'warning', kind: 'address', summary, remedy: 'correct /etc/hosts or DNS there' }]
+      const summary = `the name of node ${nodeId} ${change}, but the ring uses ${before[link]}`
+      const remedy = `if ${before[link]} is right, correct /etc/hosts or DNS before any restart; otherwise restart that daemon`
+      return [{ status: 'warning', kind: 'address', summary, remedy }]
     })
   })
 }

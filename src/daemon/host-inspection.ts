@@ -60,9 +60,10 @@ export class HostInspector {
       deadProgramFaults(this.#start),
     ])
     const found = { ...server, ...arbiter, unwritableFolder }
-    if (typeof loaded !== 'object') return { ...found, file: loaded, faults: dead }
+    const faults = [...dead, ...(server.faults ?? [])]
+    if (typeof loaded !== 'object') return { ...found, file: loaded, faults }
     const file = { given: loaded.given, key: loaded.crypto?.key ?? loaded.legacyWire?.security?.key }
-    return { ...found, file, faults: [...dead, ...this.#addressFaults(loaded), ...modelFileFaults(loaded)] }
+    return { ...found, file, faults: [...faults, ...this.#addressFaults(loaded), ...modelFileFaults(loaded)] }
   }
 
   #addressFaults(loaded: Configuration): readonly HostFault[] {
@@ -72,7 +73,7 @@ export class HostInspector {
     return isComparable ? movedNameFaults({ members: this.#members }, loaded) : []
   }
 
-  async #inspectServer(): Promise<Pick<HostInspection, 'problems' | 'unusedServices'>> {
+  async #inspectServer(): Promise<Pick<HostInspection, 'problems' | 'faults' | 'unusedServices'>> {
     // Imported lazily, because most daemons are never asked.
     const { inspectServer } = await import('../node/health/server-checks.js')
     return inspectServer(this.#start.ipcPrefix)

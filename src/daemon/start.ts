@@ -186,7 +186,13 @@ async function statusServer(
   const { serveDaemonStatus } = await import('./status.js')
   const availability = manager && (() => nodes.availabilityReport())
   return daemon =>
-    serveDaemonStatus(daemon, { listen: statusListen, ipcPrefix, availability, log: (...line) => logger.log(...line) })
+    serveDaemonStatus(daemon, {
+      listen: statusListen,
+      ipcPrefix,
+      availability,
+      agentStopVerdicts: nodeId => nodes.agentStopVerdicts(nodeId),
+      log: (...line) => logger.log(...line),
+    })
 }
 
 interface CurrentDirectory {

@@ -6,7 +6,7 @@ import type { HealthSource } from '../node/health/api.js'
 import { Health } from '../node/health/api.js'
 import { withDaemonClients } from '../node/health/explain/daemon-clients.js'
 import { absentServerReadings, serverReadings, serverRestartProblems, serverUsage } from '../node/health/replicas.js'
-import { serverChecks } from '../node/health/server-checks.js'
+import { serverStopVerdicts } from '../node/health/server-checks.js'
 import { reasonLines, standingOf } from '../node/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../node/status-page/status-server.js'
 import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
@@ -20,17 +20,25 @@ export interface MonitoredDaemon extends MonitoredEngine {
 export interface DaemonStatusOptions extends Pick<StatusServerOptions, 'listen' | 'log' | 'availability'> {
   /** The name prefix of the daemon's IPC sockets. */
   readonly ipcPrefix: string
+  readonly agentStopVerdicts?: HealthSource['stopVerdicts']
 }
 
 export function serveDaemonStatus(
   daemon: MonitoredDaemon,
-  { ipcPrefix, ...options }: DaemonStatusOptions,
+  { ipcPrefix, agentStopVerdicts, ...options }: DaemonStatusOptions,
 ): NodeMonitor {
   const monitor = new NodeMonitor(daemon)
   new StatusServer({
     ...options,
     monitor,
-    health: daemonHealth(daemon, monitor, ipcPrefix, options.availability, options.listen.showsNames),
+    health: daemonHealth(
+      daemon,
+      monitor,
+      ipcPrefix,
+      options.availability,
+      options.listen.showsNames,
+      agentStopVerdicts,
+    ),
   }).listen()
   return monitor
 }
@@ -41,6 +49,7 @@ export function daemonHealth(
   ipcPrefix: string,
   report?: () => Promise<{ readonly metrics?: AvailabilityReading }>,
   showsNames = false,
+  agentStopVerdicts: HealthSource['stopVerdicts'] = async () => [],
 ): Health {
   const reading =
     report && new Fresh<AvailabilityReading>(async () => (await report().catch(() => undefined))?.metrics ?? 'unknown')
@@ -59,7 +68,7 @@ export function daemonHealth(
     replicas: () => replicas.get(),
     restartProblems: async mayWrite =>
       (await serverRestartProblems(socket, mayWrite)) ?? reasonLines(await replicas.get()),
-    stopVerdicts: serverChecks(ipcPrefix).stopVerdicts,
+    stopVerdicts: async nodeId => (await serverStopVerdicts(socket, nodeId)) ?? agentStopVerdicts(nodeId),
     usage: () => usage.get(),
     showsNames,
     availability: async () => reading?.get(),

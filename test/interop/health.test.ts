@@ -229,6 +229,37 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     await healthReaches(one, /^1 WARNING: on nodes 1 .*amf\.conf cannot be used[^\n]*$/)
   })
 
+  it('lets a node of a failover pair stop, and says the same on the status port', async t => {
+    const more = 'amf {\nmode: enabled\n}\nsystem {\nstatus_listen: 127.0.0.1:9644\n}'
+    const cluster = await ServiceCluster.create(['ours', 'ours'], { transport: 'knet', quorum: 'two_node: 1', more })
+    t.after(() => cluster.down())
+    const two = cluster.host(2)
+    const file = join(two.directory, 'amf.conf')
+    writeFileSync(
+      file,
+      'fencing = none\nservice = web {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/sleep 1000\n}\n}\n',
+    )
+    for (const node of cluster.nodes)
+      cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${file}`, ...daemonCommand('ours')])
+    await healthReaches(two, /^0 OK: .*have their replicas/)
+    const allowed = await healthReaches(two, /^0 OK: .*Not checked: whether a standby can start/, '--without', '1')
+    const script = "fetch('http://127.0.0.1:9644/explain/health?without=1').then(r => r.text()).then(console.log)"
+    assert.equal(`0 ${(await two.run(process.execPath, ['-e', script], 30_000)).stdout.trimEnd()}`, allowed)
+  })
+
+  it('does not allow a stop while two other nodes have no link', async t => {
+    const cluster = await ServiceCluster.form(OURS, { transport: 'knet', totem: PATIENT_TIMERS }, { links: 2 })
+    t.after(() => cluster.down())
+    await healthReaches(cluster.host(2), HEALTHY)
+    for (const link of [0, 1]) cluster.testbed.oneWayCut(1, 3, link)
+    await healthReaches(
+      cluster.host(2),
+      /UNKNOWN: .*the ring may split, because node . \(n.\) has no link/,
+      '--without',
+      '2',
+    )
+  })
+
   it('warns of a quorum device on a node, and keeps that node running', async t => {
     const quorum = 'device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.77.1.1\nalgorithm: ffsplit\ntls: off\n}\n}'
     const cluster = await ServiceCluster.create(['ours', 'ours'], { transport: 'knet', quorum }, { links: 2 })

@@ -25,7 +25,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ApplicationReplica } from '../../replication/registry.js'
 import { failoverReport } from '../../runtime/observe/availability-reading.js'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
-import type { ServiceReport } from '../../runtime/observe/member-report.js'
+import type { HostFault, ServiceReport } from '../../runtime/observe/member-report.js'
 import {
   type ApplicationReading,
   type Durations,
@@ -67,10 +67,23 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** The services of an embedded node, for its report to a health check. */
+export const FULL_VOLUME: HostFault = {
+  status: 'warning',
+  kind: 'storage',
+  summary: 'the volume of the stored state is full',
+  remedy: 'make room there before you restart that node',
+}
+
+/** The services of this process, for its node's report to a health check. */
 export function serviceReport(cluster: ClusterHandle): ServiceReport {
   const unusedServices = [...loadedReplicas(cluster)].flatMap(([name, replica]) => (isUnused(replica) ? name : []))
-  return { ...failoverReport(cluster.context.availabilityReading?.(), cluster.nodeId), unusedServices }
+  const { faults = [], ...failover } = failoverReport(cluster.context.availabilityReading?.(), cluster.nodeId)
+  return { ...failover, faults: isVolumeFull(cluster) ? [...faults, FULL_VOLUME] : faults, unusedServices }
+}
+
+function isVolumeFull(cluster: ClusterHandle): boolean {
+  const { isFull, lacksInodes } = spaceOf(cluster).volume
+  return isFull || lacksInodes
 }
 
 function isUnused({ driver, isInUse }: Pick<AnyServiceReplica, 'driver' | 'isInUse'>): boolean {
@@ -90,6 +103,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
     refusedWrites: refusals,
     quotaBytes: dataLimit?.bytes,
     volumeBytes,
+    ...(isVolumeFull(cluster) && { isVolumeFull: true }),
     reserveBytes: volume.reserve?.bytes,
     ...(fullVoters.length > 0 && { fullVoters }),
     memoryBytes: Number.isFinite(memoryBytes) ? memoryBytes : undefined,

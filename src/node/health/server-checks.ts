@@ -6,9 +6,16 @@ import { NEARLY_FULL } from '../../coordination/quota/service-space.js'
 import { SERVER_VERSION, STOP_QUERY } from '../../coordination/server-connection/server-frames.js'
 import { askServer } from '../../coordination/server-connection/server-requests.js'
 import { warningLines } from '../../coordination/service/service-status.js'
+import type { ServiceReport } from '../../runtime/observe/member-report.js'
 import { REPLICA_PREFIX, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
-import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
+import {
+  absentServerReadings,
+  FULL_VOLUME,
+  RESTART_REPLY_MS,
+  serverReadings,
+  serverRestartProblems,
+} from './replicas.js'
 import { reasonLines } from './standing.js'
 
 export function serverChecks(ipcPrefix: string): ServiceChecks {
@@ -28,11 +35,13 @@ export function serverChecks(ipcPrefix: string): ServiceChecks {
 /** Why this host's replicas are not ready, and which are unused. Unlike the restart check, it writes nothing. */
 export async function inspectServer(
   ipcPrefix: string,
-): Promise<{ readonly problems: readonly string[]; readonly unusedServices: readonly string[] }> {
+): Promise<ServiceReport & { readonly problems: readonly string[] }> {
   const readings = await readingsOf(serverSocket(ipcPrefix))
   return {
     problems: [...reasonLines(readings), ...shortagesOf(readings)],
-    unusedServices: readings.flatMap(({ name, isUnused }) => (isUnused ? name : [])),
+    faults: readings.some(({ size }) => size?.isVolumeFull) ? [FULL_VOLUME] : [],
+    // Without a server, the availability agent may hold the replicas.
+    ...(readings.length > 0 && { unusedServices: readings.flatMap(({ name, isUnused }) => (isUnused ? name : [])) }),
   }
 }
 

@@ -45,7 +45,10 @@ const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 
 /** The facts that the main thread has gathered on the host. */
 export interface HostInspection
-  extends Pick<MemberReport, 'faults' | 'arbiterAddress' | 'hostsArbiter' | 'unusedServices' | 'soleServices'> {
+  extends Pick<
+    MemberReport,
+    'faults' | 'hasFailover' | 'arbiterAddress' | 'hostsArbiter' | 'unusedServices' | 'soleServices'
+  > {
   /** The values that a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
@@ -138,6 +141,7 @@ export class NodeReporter implements Reporter {
       flappingLinks: this.#flappingLinks().slice(0, FLAPPING_LINKS_MAX),
       arbiterAddress: this.#inspection?.arbiterAddress,
       hostsArbiter: this.#inspection?.hostsArbiter,
+      hasFailover: this.#inspection?.hasFailover,
       unusedServices: this.#inspection?.unusedServices,
       soleServices: this.#inspection?.soleServices?.slice(0, FAULTS_MAX).map(name => name.slice(0, TEXT_LENGTH_MAX)),
     }

@@ -46,7 +46,12 @@ export function lacksFencing(reading: AvailabilityReading | undefined): boolean 
 export function failoverReport(reading: AvailabilityReading | undefined, nodeId: number): ServiceReport {
   if (reading === 'unknown') return {}
   const soleServices = (reading?.services ?? []).flatMap(({ name, onlyOn }) => (onlyOn === nodeId ? name : []))
-  return { lacksFencing: lacksFencing(reading), faults: availabilityFaults(reading), soleServices }
+  return {
+    lacksFencing: lacksFencing(reading),
+    faults: availabilityFaults(reading),
+    soleServices,
+    hasFailover: reading !== undefined,
+  }
 }
 
 /** A service that an operator has locked, or has in maintenance, has no fault. */
@@ -63,7 +68,7 @@ function availabilityFaults(reading: AvailabilityReading | undefined): readonly 
   return [
     ...faults('critical', 'no node runs the service', services.filter(({ active }) => active === 0)),
     ...faults('critical', 'a service could not be stopped on', nodes.filter(({ failedCleanups }) => failedCleanups > 0)),
-    ...faults('warning', 'a unit is missing for the service', services.filter(({ active, missing }) => active > 0 && missing > 0)),
+    ...faults('warning', 'a unit has failed, is locked or is on an absent node, for the service', services.filter(({ active, missing }) => active > 0 && missing > 0)),
     ...faults('warning', 'a stray copy of a service may run on', nodes.filter(({ copies }) => copies > 0)),
     ...faults('warning', 'the fence device fails its test for', fenceTests.flatMap(({ node, isOk }) => (isOk ? [] : { name: node }))),
   ]

@@ -33,17 +33,22 @@ export interface MemberReport {
   readonly hostsArbiter?: boolean | undefined
   /** The coordination services that have no data, and have had no client on this host. */
   readonly unusedServices?: readonly string[] | undefined
+  /** True if services fail over in this cluster. */
+  readonly hasFailover?: boolean | undefined
   /** The services that fail over, run on this node, and could run on no other one now. Absent if unknown. */
   readonly soleServices?: readonly string[] | undefined
 }
 
 /** The part of a report that comes from the replicas and the availability manager of a node. */
-export type ServiceReport = Pick<MemberReport, 'lacksFencing' | 'faults' | 'soleServices' | 'unusedServices'>
+export type ServiceReport = Pick<
+  MemberReport,
+  'hasFailover' | 'lacksFencing' | 'faults' | 'soleServices' | 'unusedServices'
+>
 
 /** A finding of the health check that a node has worded itself. */
 export interface HostFault {
   readonly status: 'critical' | 'warning' | 'unknown'
-  readonly kind: 'address' | 'failover' | 'program'
+  readonly kind: 'address' | 'failover' | 'program' | 'storage'
   readonly summary: string
   readonly remedy: string
   /** Set if it is about the whole cluster, so that several nodes may report it. */

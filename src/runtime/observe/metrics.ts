@@ -75,6 +75,7 @@ interface SizeReading {
   /** The limits on all services together: the quota in effect, and what fits this node's volume. */
   readonly quotaBytes: number | undefined
   readonly volumeBytes: number | undefined
+  readonly isVolumeFull?: boolean
   readonly reserveBytes: number | undefined
   /** The voters whose volumes have hardly any room for more data. */
   readonly fullVoters?: readonly number[]

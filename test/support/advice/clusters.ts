@@ -105,14 +105,14 @@ export class AdvisedCluster {
   readonly #programs = new Map<number, readonly HostProcess[]>()
 
   static async create(kind: ClusterKind, pick: Pick): Promise<AdvisedCluster> {
-    const count = pick(kind === 'failover' ? [3] : kind === 'quorum device' ? [2, 2, 4] : [2, 3, 4])
+    const count = pick(kind === 'quorum device' ? [2, 2, 4] : [3, 2, 3, 4])
     const arbiter = kind === 'quorum device' ? pick([1, count + 1]) : 0
     const net = `host: 10.77.0.${arbiter}\nalgorithm: ffsplit\ntls: off`
     const options = count === 2 ? ['', 'two_node: 1', 'two_node: 1'] : ['', 'auto_tie_breaker: 1', 'wait_for_all: 1']
     const quorum =
       arbiter > 0
         ? `device {\nmodel: net\nvotes: 1\ntimeout: 3000\nsync_timeout: 5000\nnet {\n${net}\n}\n}`
-        : pick(kind === 'corosync-node' || kind === 'failover' ? [''] : options)
+        : pick(kind === 'corosync-node' ? [''] : options)
     const config = { transport: 'knet', totem: TIMERS, quorum } as const
     const cluster = await ServiceCluster.create(Array(count).fill('ours'), config, { moreHosts: 1 })
     const layout = layoutOf(kind, cluster, pick, arbiter)

@@ -133,7 +133,7 @@ function fileFindings(view: ClusterView): Finding[] {
       case 'none':
         return []
       case 'invalid': {
-        const summary = `${subject} is not valid, so a restart would fail`
+        const summary = `${subject} is not valid, or its host names no longer fit that host, so a restart would fail`
         return [{ status: 'warning', kind, nodeIds, summary, remedy: 'run corosync -t there' }]
       }
       case 'differs': {

@@ -140,7 +140,9 @@ async function missingNodes({ cmap, wording }: ExplainSession, view: ClusterView
     // Only corosync-node has that command, and it needs a majority.
     const canReplace = !wording.hasConfigKeys && 2 * absent.length < listed.length
     const findings = absent.map(nodeId => {
-      const replace = canReplace ? `; if its host is lost, run corosync-services node replace ${nodeId} NEW_HOST` : ''
+      const replace = canReplace
+        ? `; only if its host is lost for good, run corosync-services node replace ${nodeId} NEW_HOST`
+        : ''
       const remedy = `run corosync-explain why-not-joining ${nodeId}${replace}`
       return missing([nodeId], `${nodesOf(view, [nodeId])} is missing`, remedy)
     })
@@ -171,7 +173,8 @@ async function sickFindings(session: ExplainSession): Promise<Finding[]> {
     status: 'warning',
     kind: 'node_sick',
     nodeIds: one.from === undefined ? [one.nodeId] : [one.from, one.nodeId],
-    summary: sicknessSentence(one, localNodeId),
+    // The reader may be on another host than the queried node.
+    summary: sicknessSentence(one, localNodeId).replace(' (this node)', ''),
     remedy: SEE_MEMBERSHIP,
   }))
 }

@@ -95,7 +95,7 @@ export function serviceFindings(
       remedy: SEE_SERVICES,
     }),
   )
-  const remedy = 'delete data, or make more room'
+  const remedy = 'make more room or delete data, because writes are refused at the limit'
   own.push(
     ...shortages.map((summary): Finding => ({ status: 'warning', kind: 'storage', nodeIds: [], summary, remedy })),
   )

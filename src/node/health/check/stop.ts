@@ -48,7 +48,7 @@ export async function checkStop(
     kind,
     nodeIds: [nodeId],
     summary: `${without}, ${text}`,
-    remedy,
+    remedy: remedy === KEEP_RUNNING && !members.includes(nodeId) ? 'run corosync-explain health' : remedy,
   })
   if (quorum === undefined || view.forming !== undefined) {
     return healthResult([
@@ -69,6 +69,8 @@ export async function checkStop(
       finding('unknown', 'settings', 'quorum is unknown, because the nodes differ in its settings', KEEP_RUNNING),
     )
   }
+  for (const text of members.includes(nodeId) ? doubtsOfOthers(view, others) : [])
+    findings.push(finding('unknown', 'node_sick', text, KEEP_RUNNING))
   const replicas = await replicaNodes(session)
   const lines = (majority: StopVerdict['majority']): string =>
     linesByText(verdicts.filter(one => one.majority === majority).map(one => [one.service, one.reason ?? ''])).join(
@@ -133,15 +135,33 @@ export async function checkStop(
   ]
   const names = applications.map(({ service }) => service)
   const arbiter = reliesOnDevice && report?.hostsArbiter === undefined ? 'whether that host runs corosync-qnetd; ' : ''
-  const unchecked = await uncheckedText(session, view, `${arbiter}other faults (run plain health)`)
+  const standby = report?.hasFailover ? 'whether a standby can start its services; ' : ''
+  const unchecked = await uncheckedText(session, view, `${arbiter}${standby}other faults (run plain health)`)
   const why = `${without}, ${kept.join('')}. ${unchecked}`
   return healthResult(findings, why, await uncoveredOf(session, services.uncovered, names))
+}
+
+/** The faults that the remaining nodes report, and that the stopping node may be covering up. */
+function doubtsOfOthers(view: ClusterView, others: readonly number[]): readonly string[] {
+  const linkCount = (nodeId: number): number =>
+    view.known.find(node => node.nodeId === nodeId)?.addresses.filter(address => address !== '').length || 1
+  return others.flatMap(from => {
+    const { links = [], faults = [] } = view.reports.get(from) ?? {}
+    const isCut = (to: number): boolean =>
+      links.filter(({ nodeId, loss }) => nodeId === to && loss === undefined).length >= linkCount(to)
+    const [who, cut] = [nodesOf(view, [from]), others.filter(isCut)]
+    const dead = faults.filter(({ kind }) => kind === 'program')
+    return [
+      ...(cut.length > 0 ? [`the ring may split, because ${who} has no link to ${nodesOf(view, cut)}`] : []),
+      ...dead.map(({ summary }) => `resources may not move to ${who}, where ${summary}`),
+    ]
+  })
 }
 
 /** Each node knows only its own clients. Those of the stopping node count if it reports them. */
 function isUnusedEverywhere(view: ClusterView, { service, isUnused }: StopVerdict, stopping: number): boolean {
   const hasNoClient = (nodeId: number): boolean =>
-    nodeId === view.localNodeId || (view.reports.get(nodeId)?.unusedServices?.includes(service) ?? nodeId === stopping)
+    view.reports.get(nodeId)?.unusedServices?.includes(service) ?? nodeId === stopping
   return isUnused === true && view.members.every(hasNoClient)
 }
 
