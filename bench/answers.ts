@@ -84,7 +84,28 @@ const ANSWERS: readonly Answer[] = [
   ofEtcd('Memory of a server', 'everyday', 'resident memory of a node', 'MB'),
 ]
 
-/** The places of the tables that README.md quotes, including that of the chart. */
+/** Rows of `npm run bench calls`, which takes too long to share a run with the others. Each has its largest input. */
+const CALLS = [
+  { title: 'Counting the keys of a map', place: 'calls-maps', section: 'maps', row: 'count all' },
+  { title: 'A durable write', place: 'calls-maps', section: 'maps', row: 'write' },
+  {
+    title: 'A restart of all nodes after a kill',
+    place: 'calls-restarts',
+    section: 'restarts-and-backups',
+    row: 'restart after a kill',
+  },
+  { title: 'A job for one worker', place: 'calls-messaging', section: 'channels-and-queues', row: 'queue: work, 1 at' },
+  {
+    title: 'Adding a job, 64 at a time',
+    place: 'calls-messaging',
+    section: 'channels-and-queues',
+    row: 'queue: put, 64 at',
+  },
+] as const
+
+export const CALL_PLACES: readonly string[] = CALLS.map(({ place }) => place)
+
+/** The places of the other tables that README.md quotes, including that of the chart. */
 export const README_PLACES: readonly string[] = [...new Set(['sick', ...ANSWERS.map(({ place }) => place)])]
 
 /** Throws unless all tables name the same run, commit and machine. */
@@ -97,13 +118,25 @@ function sharedProvenance(page: string): { line: string; peers: readonly string[
   if (odd >= 0) throw new Error(`the table '${README_PLACES[odd]}' is from another run: use \`${README_COMMAND}\``)
   const peers = [...new Set(all.flatMap(each => each!.peers))]
   const { ours, machine, run } = first!
-  return { line: `One run of \`${README_COMMAND}\`, ${run}: ${[ours, ...peers].join(', ')}; ${machine}.`, peers }
+  return {
+    line: `The chart and the other rows are from one run of \`${README_COMMAND}\`, ${run}: ${[ours, ...peers].join(', ')}; ${machine}.`,
+    peers,
+  }
 }
 
 function figureOf(page: string, place: string, [row, column]: Cell): string {
   const figure = [...measuredTable(page, place)].find(([name]) => name.startsWith(row))?.[1].get(column)
   if (!figure) throw new Error(`the table '${place}' has no figure for '${row}' in the column '${column}'`)
   return figure
+}
+
+function callRows(page: string): string[][] {
+  return CALLS.map(({ title, place, section, row }) => {
+    const figure = (column: string): string => figureOf(page, place, [row, column])
+    const peer = provenanceIn(measuredText(page, place)!)!.peers.find(each => each.startsWith(figure('peer')))
+    const link = `[${title}, ${figure('input')}](${PERFORMANCE_PAGE}#${section})`
+    return [link, `${figure('ours, ms')} ms`, `${peer}: ${figure('its time, ms')} ms`]
+  })
 }
 
 export function readmeFigures(page: string): string {
@@ -115,8 +148,8 @@ export function readmeFigures(page: string): string {
     return [`[${title}](${PERFORMANCE_PAGE}#${section})`, text(ours), `${name}: ${text(theirs)}`]
   })
   return [
-    markdownTable(['three nodes, encrypted', 'corosync-ts', 'compared with'], rows),
-    'The rows with etcd compare `corosync-node` and its client with etcd and its Go client. CPU is that of all three servers for each write.',
+    markdownTable(['three nodes, encrypted', 'corosync-ts', 'compared with'], [...rows, ...callRows(page)]),
+    `The rows with etcd and NATS use \`corosync-node\` and its client. CPU is that of all three servers for each write. The last ${CALLS.length} rows are from \`npm run bench calls\`, where each peer has its Node.js client; in the others, etcd has its Go client.`,
     `[![${CHART_TITLE}](${CHART_FILE})](${PERFORMANCE_PAGE}#one-sick-node)`,
     line,
   ].join('\n\n')

@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { replaceFile } from '../src/cli/replace-file.js'
-import { README_COMMAND, README_PLACES, readmeFigures } from './answers.js'
+import { CALL_PLACES, README_COMMAND, README_PLACES, readmeFigures } from './answers.js'
 import { CHECKOUT } from './checkout.js'
 import { benchCommand } from './options.js'
 import { ANSWERS_PLACE, PERFORMANCE_PAGE, withMeasured } from './page.js'
@@ -29,6 +29,7 @@ export function recordTable(place: string, how: string, table: string): void {
   const method = methodLine(how, entry.peers ?? [], benchCommand(entry.name, entry.options))
   const path = join(PAGES, PERFORMANCE_PAGE)
   replaceFile(path, withMeasured(readFileSync(path, 'utf8'), place, `${method}\n\n${table}`))
+  if (CALL_PLACES.includes(place)) recordReadme(PAGES)
 }
 
 /** Regenerates the figures and the chart of README.md. Throws unless their tables are from one run. */

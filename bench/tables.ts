@@ -127,6 +127,13 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['corosync'],
   },
   {
+    name: 'old-rings',
+    what: 'messages with secauth and over passive redundant rings, with the protocol of corosync 1.4',
+    program: 'old-rings',
+    quick: [...QUICK_LOAD, '--sizes', '1024'],
+    places: ['old-rings'],
+  },
+  {
     name: 'portable-udpu',
     what: 'messages of the portable daemon over udpu, beside C',
     program: 'ring',
