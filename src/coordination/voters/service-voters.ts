@@ -1,6 +1,10 @@
 // Chooses the voters of a built-in service, and whether it follows the cluster's quorum (docs/how-to/two-nodes.md). In:
 // the configuration map of this node, the name of the service. Out: options for its replica, and quorum decisions for
 // it.
+//
+// If a reload lets the quorum split, or removes `vsftype: none`, the running services need a majority at once. After
+// the opposite change, they wait until the coordination servers restart. If the files of the nodes disagree, a node
+// with `shared_state: majority` never continues alone.
 
 import { CsError } from '../../base/cs-errors.js'
 import { traitsOf } from '../../base/service-traits.js'
