@@ -1,5 +1,10 @@
 // Runs the voting for the primary component (../../replication/primary/) for all services of a process. In: a process
 // group, the node's folder, the close of the cluster. Out: the decision for the replicas, and log lines.
+//
+// A member counts only with its stored record. Without any state directory, each restart makes a node a new one, so a
+// crash of half of the primary may need a forced recovery. If only some nodes have a directory, only those are members,
+// and one of them must stop last. A client that finds no server votes in its place, in memory: if most such clients of
+// a new cluster die before their servers have taken over, the primary is lost.
 
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'

@@ -1,5 +1,10 @@
 // Chooses among the histories that meet in a round, once for all services. In: the reports. Out: the winner, and its
 // profile, which names the histories whose logs it replaces. The functions are pure, and use no wall clock.
+//
+// Of separately founded histories, the later restore of a backup wins, then the one with data, then the one on disks,
+// then the longer running time. Locks, sessions, the availability manager and readiness checks are no data. The
+// services of a history that loses to a restore stop with an error. If the restored node was only a spare host, the
+// operator stops and empties it, restarts the others, and forces a recovery.
 
 import type { LogContents } from '../consensus/log.js'
 import { highestNumber, isViable, merged, missingNodes } from './histories.js'
