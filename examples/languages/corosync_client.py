@@ -122,9 +122,23 @@ def explain(error: OSError, path: str) -> None:
 
 
 class Client:
-    """Uses sessions if an argument or the environment names servers or a credential; `Settings` has the options.
+    """Runs the calls of spec/coordination-calls.md. `lock.acquire` also takes a list of names.
 
-    Otherwise it uses `default_socket`, and makes one call at a time: use one per thread.
+    Without options, it uses the daemon's server, or your corosync-node if the host has neither a daemon nor its state.
+    It then makes one call at a time, so use one client per thread. Its locks are released when the connection closes.
+
+    It uses sessions if an argument or the environment names servers or a credential. The options `servers`,
+    `credential_file`, `token`, `ca`, `learn_servers`, `lease_ms` and `label` are those of the Node.js client
+    (docs/reference/client.md). `STANDALONE` is the address of your corosync-node. With sessions:
+
+    - A call raises socket.timeout after `timeout` seconds (30), unless it waits for a lock, a job or an event. The
+      client stays usable.
+    - A background thread renews the lease. Threads may share the client, and their writes share commits.
+    - Locks, jobs, ephemeral entries and watches survive a move to another server. If a watch has missed changes, `next`
+      raises a `CallError` named RevisionUnavailableError. A subscription with `gaps=True` reports each move as
+      {"isGap": True}.
+    - Lists are complete, without `more`.
+    - The logger "corosync" reports moves, expired sessions and lost writes.
     """
 
     def __init__(self, servers: str | list[str] | None = None, **options):

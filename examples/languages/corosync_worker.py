@@ -48,7 +48,8 @@ def details_of(error: BaseException) -> str:
 
 
 class Job:
-    """One attempt. `lost` is set when the worker no longer holds the job: the handler should then return."""
+    """One attempt. `lost` is set when the worker no longer holds the job: the handler should then return, which does
+    not complete the job. It also has `id`, `value` (bytes), `attempts` and `last_error`."""
 
     def __init__(self, source: JobSource, client: Client, taken: dict) -> None:
         self.id: int = taken["id"]
@@ -71,6 +72,7 @@ class Job:
         self._client.call("renew", handle=self._handle)
 
     def fail(self, error: object, retry: bool = True, delay_ms: float | None = None) -> None:
+        """Ends the attempt. The causes and stack frames of an exception are stored too."""
         options = {"retry": retry} if delay_ms is None else {"retry": retry, "delayMs": delay_ms}
         self._hand_back("job.fail", lambda: self._fail(error, **options))
 
@@ -110,7 +112,12 @@ class Job:
 
 
 class Worker:
-    """A job is done when its handler returns, and fails when it raises. Other options are those of `Client`."""
+    """A job is done when its handler returns, and fails when it raises. The worker continues after an outage, but
+    raises if a daemon's server is not running yet. A handler may use `worker.client`. A C extension that holds the
+    interpreter lock for longer than the lease loses its jobs.
+
+    `concurrency`, `ttl_ms` and `on_error` are as in Node.js (docs/reference/coordination.md, "Workers"). Other options
+    are those of `Client`."""
 
     def __init__(
         self,

@@ -1,5 +1,12 @@
 // The first process of a supervised command. It waits in a shell until `start`, so that the command never runs without
 // supervision. In: the command line, its environment and input. Out: its processes and how it exited.
+//
+// The command inherits the standard streams, but not descriptors 3 to 19, and cannot open /dev/tty. Node.js undoes
+// `nohup`, so a wrapper that must outlive its terminal needs `setsid`. Ctrl-Z stops the wrapper too; one that is still
+// waiting gets the lock in its turn, and blocks the others.
+//
+// If the wrapper and its guard are both killed, only the command's process group dies. The other descendants continue
+// without the lock, unless they have inherited the connection to a coordination server that does not listen.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
