@@ -51,6 +51,10 @@ export interface AdvanceOptions {
  * Starts real nodes in this process, on a simulated network, disk and clock, for unit tests. Resolves when all are in
  * one ring and ready. Only calls advance the clock, so pass a promise that waits for a timeout to `advanceUntil`.
  *
+ * Replicas of `replicate` store their state on the simulated disks, even with a `directory`, and find it after
+ * `restart`. The `engine` of the nodes is `'dgram'`. The availability manager and the SA Forum services start at their
+ * first use, which needs all nodes. Compute the expiration time of a checkpoint section from `now()`.
+ *
  * @throws `TypeError` for an unknown or invalid option.
  * @example
  * ```ts
