@@ -1,4 +1,4 @@
-// `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
+// `corosync-services backup FILE` and `restore FILE` (docs/how-to/backup.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
 import { join } from 'node:path'

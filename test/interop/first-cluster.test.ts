@@ -124,7 +124,7 @@ from corosync_client import Client\n${sample('other-languages', 'network')}END`)
   it('add an embedded node to a running cluster', async () => {
     const node = spare.spawn(`cp ../secrets/node/ring.key authkey; mkdir state; node --input-type=module <<'END'
       import { joinCluster } from '${import.meta.resolve('corosync-ts')}'
-      ${sample('change-nodes', 'join').replace('192.0.2.1', first.host.address())}
+      ${sample('change-nodes', 'join-cluster').replace('192.0.2.1', first.host.address())}
       console.log('members', cluster.members.join())\nEND`)
     await printed(node, /members 1,2,3,4/)
   })

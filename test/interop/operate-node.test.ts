@@ -1,4 +1,4 @@
-// The steps of docs/how-to/operate-node.md, in one short sequence. `npm run campaign operate` runs them all.
+// The guides' steps for corosync-node, in one short sequence. `npm run campaign operate` runs them all.
 
 import { describe, it } from 'node:test'
 import { playHistory } from '../support/operate/history.js'

@@ -1,4 +1,4 @@
-// The commands of docs/how-to/operations.md, on three hosts with a daemon and a coordination server each. The hosts
+// The guides' commands for the daemon, on three hosts with a daemon and a coordination server each. The hosts
 // have no systemd, so the test itself does what a line with `systemctl` asks for.
 
 import assert from 'node:assert/strict'
@@ -12,11 +12,12 @@ import { codeBySection } from '../support/tools/page-code.js'
 
 const BIN = fileURLToPath(new URL('../../../bin', import.meta.url))
 const LIBRARY = new URL('../../exports/index.js', import.meta.url).href
+const PAGES = ['operations', 'change-nodes', 'backup']
 const NODES = [1, 2, 3]
 const START_MS = 30_000
 
-describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), timeout: 300_000 }, () => {
-  const sections = codeBySection('how-to/operations.md', 'sh')
+describe('the commands of the guides to operating daemons', { skip: interopSkip(), timeout: 300_000 }, () => {
+  const sections = new Map(PAGES.flatMap(page => [...codeBySection(`how-to/${page}.md`, 'sh')]))
   const unused = new Set([...sections.values()].flat())
   const servers = new Map<number, HostProcess>()
   let cluster: ServiceCluster
@@ -91,7 +92,7 @@ describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), tim
   after(() => cluster?.down())
 
   it('perform a rolling upgrade without data loss', async () => {
-    for (const node of NODES) await run(node, sections.get('Rolling upgrade')?.[0])
+    for (const node of NODES) await run(node, sections.get('Restart a node')?.[0])
     assert.deepEqual(await orders(2), ['first'])
   })
 

@@ -107,6 +107,9 @@ export class Cluster extends ClusterHandle {
   /**
    * Adds a node to a cluster of embedded nodes, and resolves when that is committed. Start the node afterwards. It
    * becomes a voter when it has the state. Rejects if the running nodes would be no majority.
+   *
+   * @throws `ClusterError` with `CS_ERR_EXIST` if the id, address or name is in use, or with `CS_ERR_NOT_SUPPORTED` if
+   *   a member has its list from a file.
    */
   addNode(node: ClusterMember): Promise<void> {
     return addNode(this, node)
@@ -123,7 +126,12 @@ export class Cluster extends ClusterHandle {
     await removeNode(this, nodeId, options)
   }
 
-  /** Gives a node that is down a new address. Without a majority, this node uses it at once and commits it later. */
+  /**
+   * Gives a node that is down a new address. Without a majority, this node uses it at once and commits it later.
+   *
+   * @throws `ClusterError` with `CS_ERR_BUSY` if the node is running elsewhere, or with `CS_ERR_NOT_EXIST` if its id is
+   *   not listed.
+   */
   setNodeAddress(nodeId: number, address: string): Promise<void> {
     return setNodeAddress(this, nodeId, address)
   }

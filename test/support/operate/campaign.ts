@@ -1,4 +1,4 @@
-// `npm run campaign operate`: the tasks of docs/how-to/operate-node.md in random order, on one cluster. Needs root.
+// `npm run campaign operate`: the guides' tasks for corosync-node in random order, on one cluster. Needs root.
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'

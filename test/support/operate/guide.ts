@@ -1,11 +1,12 @@
-// The code blocks of docs/how-to/operate-node.md as actions of an operator. In: a block's tag and position, and the
-// values that replace those of the example. Out: commands for a machine of the kind that the block names.
+// The guides' code blocks for corosync-node as actions of an operator. In: a block's tag and position, and the values
+// that replace those of the example. Out: commands for a machine of the kind that the block names.
 
 import assert from 'node:assert/strict'
 import { blocksOf } from '../tools/page-examples.js'
 import type { Machine, OperatorSite } from './site.js'
 
-const BLOCKS = blocksOf('docs/how-to/operate-node.md')
+const PAGES = ['operations', 'secrets', 'change-nodes', 'backup', 'upgrade']
+const BLOCKS = PAGES.flatMap(page => blocksOf(`docs/how-to/${page}.md`))
 const ON_ADMINISTRATOR = '# on your machine\n'
 
 export interface Action {

@@ -1,4 +1,4 @@
-// The machines of docs/how-to/operate-node.md in a testbed: one for the administrator and the clients, and a pool of
+// The machines of docs/how-to/operations.md in a testbed: one for the administrator and the clients, and a pool of
 // hosts for nodes. In: commands, power cuts and changes of address. It knows nothing of the cluster.
 
 import assert from 'node:assert/strict'

@@ -1,5 +1,5 @@
 // Backups of embedded nodes on loopback, the clusters that are restored from them, and the code of
-// docs/how-to/operations.md.
+// docs/how-to/operations.md and backup.md.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync } from 'node:fs'
@@ -61,7 +61,7 @@ async function closeAll(): Promise<void> {
 
 const until = (what: string, isTrue: () => unknown) => eventually(what, isTrue, () => log.join('\n'))
 
-const examples = codeBySection('how-to/operations.md', 'js')
+const examples = new Map(['operations', 'backup'].flatMap(page => [...codeBySection(`how-to/${page}.md`, 'js')]))
 
 /** Runs the example of a section, and returns its `cluster` afterwards. */
 async function example(section: string, options: StartOptions, cluster?: Cluster): Promise<Cluster> {
@@ -155,7 +155,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await three.queue('jobs').take()
     await (await two.channel('news')).publish('rain', { retainMs: HOUR_MS })
     lastToken = (await three.lock('printer')).fence
-    await example('Backup', source[0]!, await example('Rolling upgrade', source[0]!, one))
+    await example('Backup', source[0]!, await example('Restart a node', source[0]!, one))
     await orders.set('later', 1)
     await closeAll()
   })

@@ -1,4 +1,4 @@
-// Procedures that give up a state, after which nodes return with it (docs/how-to/operations.md). The cluster that works
+// Procedures that give up a state, after which nodes return with it (docs/how-to/backup.md). The cluster that works
 // keeps its writes, and the directory of another cluster is never overwritten.
 
 import assert from 'node:assert/strict'
