@@ -21,7 +21,7 @@ function roff(text) {
 
 /** Puts each sentence on its own line, as mdoc requires. */
 function sentences(text) {
-  return roff(text).replace(/([.:]) (?=[A-Z`\\])/g, (match, end) => (end === '.' ? '.\n' : match))
+  return roff(text.trim()).replace(/([.:]) (?=[A-Z`\\])/g, (match, end) => (end === '.' ? '.\n' : match))
 }
 
 function valuesText(schema) {
@@ -43,7 +43,8 @@ const CHANGE = {
 }
 
 function item(schema) {
-  const facts = [valuesText(schema), defaultText(schema), CHANGE[schema.reload]].filter(Boolean).join('; ')
+  const access = schema.readOnly && 'read-only'
+  const facts = [valuesText(schema), defaultText(schema), CHANGE[schema.reload], access].filter(Boolean).join('; ')
   const place = !schema.cmap ? [] : [`In the map: \\fB${schema.cmap}\\fR.`]
   const use = USE[schema.use] === undefined ? [] : [USE[schema.use]]
   return [`.It Ic ${schema.path}`, sentences(schema.doc), `${roff(facts)}.`, ...place, ...use].join('\n')
@@ -103,6 +104,17 @@ After a value it is part of the value, and so are quotes.
 Numbers are decimal; times are in milliseconds unless stated otherwise.
 The last value of a repeated item wins.
 Unknown items have no effect.
+Addresses have no prefix length, brackets or port.
+.Pp
+A file with
+.Ic bindnetaddr
+or
+.Ic member
+and no nodelist gets the defaults and protocol of 1.x.
+Its node ids are the addresses as little-endian words, and
+.Ic network
+may replace
+.Ic totem .
 .Pp
 .Ql corosync -t
 checks the file,
@@ -120,6 +132,8 @@ is the item
 .Ic token
 of the section
 .Ic totem .
+A read-only key changes only through the file: a write through the configuration map returns
+.Dv CS_ERR_ACCESS .
 The defaults of corosync 2.x are in
 .Pa ${DOCUMENTS}configuration.md .
 `

@@ -1,5 +1,4 @@
 // Renders docs/reference/configuration.md: one row per key that has an effect, then the names of the others.
-import { FILE_BYTES_MAX } from '../dist/src/base/file-limit.js'
 import { sections, values } from './config-reference.mjs'
 
 const UNUSED = { silent: 'Ignored', warn: 'Ignored with a warning', later: 'Only checked and stored' }
@@ -30,9 +29,13 @@ function origin({ generations }) {
   return generations.includes('3') ? '' : `from ${generations.map(each => `${each}.x`).join(' and ')}`
 }
 
+/** Leaves the corner cases, which follow a line break, to the manual page. */
+const summary = text => text.split('\n')[0]
+
 function row(schema) {
-  const notes = [RELOAD[schema.reload], schema.readOnly && 'read-only', origin(schema)].filter(Boolean).join(', ')
-  const cells = [`\`${schema.path}\``, values(schema), defaults(schema), schema.doc + (notes && ` *(${notes})*`)]
+  const notes = [RELOAD[schema.reload], origin(schema)].filter(Boolean).join(', ')
+  const meaning = summary(schema.doc) + (notes && ` *(${notes})*`)
+  const cells = [`\`${schema.path}\``, values(schema), defaults(schema), meaning]
   return `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
 }
 
@@ -50,7 +53,7 @@ function unusedKeys() {
 export function markdown() {
   const body = sections().map(({ title, introduction, keys }) => {
     const rows = keys.filter(schema => !(schema.use in UNUSED)).map(row)
-    return [`## ${title}`, introduction, [HEAD, ...rows].join('\n')].filter(Boolean).join('\n\n')
+    return [`## ${title}`, summary(introduction), [HEAD, ...rows].join('\n')].filter(Boolean).join('\n\n')
   })
   return `${INTRODUCTION}\n${[...body, unusedKeys()].join('\n\n')}\n`
 }
@@ -61,14 +64,12 @@ const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/e
 
 Most clusters need only \`totem.version\`, \`totem.cluster_name\`, \`totem.secauth\`, a \`nodelist\` and \`quorum.provider\`: start from [the example](../../conf/corosync.conf.example.knet). \`corosync -t\` checks the file, and \`-t -v\` prints every effective value and its origin.
 
-The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`, else \`/etc/ais/corosync.conf\`. Unused files in \`/etc/ais\` cause a warning. The state directory is \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
+The file is \`/etc/corosync/corosync.conf\`, unless \`-c\` names another. \`man corosync.conf\` has the corner cases of each key.
 
-- A configuration, key or credential file has at most ${FILE_BYTES_MAX >> 20} MiB. A larger one is refused like an unreadable one, with its name and this limit.
-- Each line has at most 510 bytes, and holds \`section {\`, \`}\`, \`key: value\` or a \`#\` comment. Quotes and trailing comments become part of a value.
-- The last value of a repeated key wins. Unknown keys are only stored, with a warning if they look misspelt.
-- Numbers are decimal. Times are in milliseconds unless stated otherwise. Addresses have no prefix length, brackets or port.
+- Each line holds \`section {\`, \`}\`, \`key: value\` or a \`#\` comment. Quotes and trailing comments become part of a value.
+- Times are in milliseconds unless stated otherwise.
 - For C nodes, save the file as [plain UTF-8](differences.md#configuration-and-reload).
-- [Old files](../how-to/migrate.md#from-corosync-1x-and-2x), with \`bindnetaddr\` or \`member\` and no nodelist, get the defaults and protocol of 1.x. Their node ids are the addresses as little-endian words, and \`network\` may replace \`totem\`.
+- [Old files](../how-to/migrate.md#from-corosync-1x-and-2x), with \`bindnetaddr\` or \`member\` and no nodelist, get the defaults and protocol of 1.x.
 
-A default in parentheses is computed. *Live* keys can [change at run time](../how-to/operations.md#changing-a-running-cluster); the others need a restart. A *read-only* key changes only through the file: a write through the configuration map returns \`CS_ERR_ACCESS\`. The C daemon ignores *extensions*.
+A default in parentheses is computed. *Live* keys can [change at run time](../how-to/operations.md#changing-a-running-cluster); the others need a restart. The C daemon ignores *extensions*.
 `
