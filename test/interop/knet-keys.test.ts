@@ -50,7 +50,7 @@ async function handleStat(host: Host, name: string): Promise<number> {
 }
 
 // A C daemon that takes the token from another may refuse it when keys change, and the ring breaks
-// (docs/reference/network.md); here none does.
+// (docs/reference/differences.md); here none does.
 describe('the knet encryption of a busy ring of C daemons and our daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
@@ -108,7 +108,7 @@ describe('the knet encryption of a busy ring of C daemons and our daemons', { sk
     assert.deepEqual(ringsLogged(peers), before)
   })
 
-  // With a hash alone in between, C daemons among themselves part (docs/reference/network.md).
+  // With a hash alone in between, C daemons among themselves part (docs/reference/differences.md).
   it('can change its cipher while the key stays the same', async t => {
     await change('aes256/sha256', 20, 1)
     const before = ringsLogged(peers)
