@@ -36,7 +36,8 @@ describe('the manual', () => {
   const ON_OLDER_DATA = [
     'CHANGELOG.md',
     'docs/how-to/upgrade.md',
-    ...['feature-levels', 'snapshots', 'storage'].map(name => `docs/internals/replication/${name}.md`),
+    'docs/internals/replication/feature-levels.md',
+    'spec/stored-state.md',
   ]
   /** A row of the table of stored formats in CONTRIBUTING.md. */
   const STORED_FORMATS = /^\| `[0-9a-f]{7,}` \|/
