@@ -3,6 +3,12 @@
 // changes configuration, whether the ring stabilises, whether a majority still delivers messages, and the cost of
 // healing. Needs root for namespaces. Several rings run at once in fixed time windows, so a busy machine can only add
 // changes; the pattern without a cut shows whether it did.
+//
+// In the results, `A -> B` means that packets from A do not reach B. The token travels in order of node id, so `1 -> 2`
+// carries it. Changes are the regular configurations that each node has installed. A ring is `stalled` if it has no
+// changes but delivers nothing, and `a node without a ring` still reports its old membership. `Served` is the share of
+// 250 ms intervals in which a majority ring delivered messages of other nodes, and the longest time without any, both
+// on the best-served node. With two nodes, nothing can be served.
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'

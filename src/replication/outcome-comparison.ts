@@ -405,6 +405,7 @@ export class ReplicaComparison {
     const { timer, release } = this.#held.shift()!
     timer.cancel()
     const isRefused = /* rule: disputed-state-is-not-sent */ this.#isDisputed
+    // Otherwise an empty replica would receive the wrong state, and give it the majority.
     const isSuspect = /* rule: suspect-state-is-not-sent */ this.#isSuspect
     if (isRefused) release(new Error(`it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`))
     else release(isSuspect ? new Error('verify() has found that it differs from a majority') : undefined)

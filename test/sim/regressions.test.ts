@@ -1,5 +1,4 @@
-// Scenarios that once showed a defect, kept as data: they do not change when the generator of scenarios does. The rule
-// that each of them protects is in docs/internals/protocol.md.
+// Scenarios that once showed a defect, kept as data: they do not change when the generator of scenarios does.
 
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'

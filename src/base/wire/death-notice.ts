@@ -1,4 +1,4 @@
-// The datagram with which a host reports that its daemon has exited (docs/internals/protocol.md). It is the same on
+// The datagram with which a host reports that its daemon has exited (spec: ring-extensions 1). It is the same on
 // every transport, and is never encrypted: the secret in it is its proof. In: a node id and a secret, or bytes.
 //
 //   0            8                     12         28

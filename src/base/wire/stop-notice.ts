@@ -1,5 +1,5 @@
 // The side datagram with which a guard reports that all components of its agent have stopped
-// (docs/internals/protocol.md). It is never encrypted: the secret in it is its proof. In: a secret, or bytes.
+// (spec: ring-extensions 1). It is never encrypted: the secret in it is its proof. In: a secret, or bytes.
 //
 //   0            8            16         32
 //   | SIDE_MAGIC | "STOPNOTE" | secret |

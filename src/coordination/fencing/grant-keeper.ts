@@ -191,6 +191,7 @@ class GrantKeeper {
     const clocks = [...poll.readings.values()]
     const isEnough = isRestore ? poll.isConfirmed : clocks.length >= this.#clocks!.needed
     if (!isEnough && poll.silent.length > 0) throw silentClocksError(poll)
+    // Otherwise a second restore on a node whose clock is behind would repeat the tokens of the first.
     // rule: raise-by-median-clock
     const micros = upperMedian(clocks)
     const floor = isRestore ? micros + RESTORE_LEAD_MICROS : lowerMedian(clocks) + AHEAD_MICROS
@@ -213,6 +214,7 @@ class GrantKeeper {
     if (this.#clocks === undefined) return
     const poll = await this.#clocks.poll()
     if (poll.readings.size < this.#clocks.needed && poll.silent.length > 0) throw silentClocksError(poll)
+    // Otherwise one clock that is a year ahead would move all later tokens.
     // rule: ceiling-by-median-clock
     this.#skewMicros = lowerMedian([...poll.readings.values()]) - clock(this.#timers)
   }

@@ -64,6 +64,7 @@ export class ProcessRoles implements RoleSource {
       this.#held.delete(role.work)
       this.#changed()
     }
+    // The successor's claim would refuse a pipelined write that this process has acknowledged.
     // rule: handover-waits-for-writes
     if (this.#pending.size === 0 && this.#flushOthers === undefined) return void drop()
     // The writes that start during the first wait still have the role's mark, which the successor would revoke.

@@ -1,6 +1,9 @@
 // Refuses the writes of a former active process (docs/internals/replication/locks.md, "Writes under a role"). For each
 // piece of work, it keeps the latest activation that has used the service, and the marks with which its holders write.
 // In: claims and challenges. Out: whether a mark is valid. Must not know: the state of the availability manager.
+//
+// Roles are not dropped with the marks of locks. Otherwise a process that is paused while many jobs place marks could
+// claim its role again.
 
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import { type Decoded, listOf, recordOf, TEXT, U53 } from '../../connection/codecs/codecs.js'

@@ -72,6 +72,7 @@ export class Evictor implements MachineObserver {
 
   membersChanged(joined: readonly Owner[] | undefined): void {
     if (joined === undefined) {
+      // A snapshot hides the entries that would show when a holder was last heard.
       // rule: lease-counts-from-restore
       this.#restoredAt = this.#driver.timers.now()
       this.#departures.clear()
@@ -159,6 +160,7 @@ export class Evictor implements MachineObserver {
 
   async #waitMs(absence: Absence, now: number): Promise<number> {
     const { members = [], nodes } = this.#driver.presence
+    // Otherwise, if 1 computes for two seconds while 3 joins, it would be left out, and 2 would get its lock.
     // rule: busy-process-is-not-evicted
     if (includesMember(members, absence)) return Number.POSITIVE_INFINITY
     const departure = this.#departures.get(ownerKey(absence))
@@ -174,17 +176,20 @@ export class Evictor implements MachineObserver {
     // If the lock were released meanwhile, a dead waiter would get it, and block it for a whole lease.
     // rule: silent-waiter-goes-at-once
     if (stake === 'kept' && length.followsTimeouts && this.#keepsOnlyWaiters) return 0
+    // Otherwise the ephemeral entries of a node that loses power would stay a lease longer than without `auto`.
     // rule: silent-owner-follows-timeouts
     if (stake === 'kept' && length.followsTimeouts) return this.#timeoutsLeftMs(absence.nodeId)
     // Waiters and owners of ephemeral entries send no heartbeats, so their time counts from the removal.
     const keptUntil =
       (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
+    // Otherwise 1 would lose its ephemeral entries in a pause of 0.3 s.
     // rule: removed-owner-gets-a-lease
     const keptMs = length.coversRemovals && ownLeaseMs === undefined ? Math.ceil(keptUntil - now) : 0
     if (stake === 'kept') return keptMs
     const heardAt = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
     const isRemoved = departure !== undefined && ownLeaseMs === undefined
     const since = isRemoved ? await this.#leaseStart(heardAt, departure.at, leaseMs) : heardAt
+    // The daemon of 1 may be frozen while its client still works.
     // rule: wait-out-the-lease
     return Math.max(keptMs, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - now))
   }

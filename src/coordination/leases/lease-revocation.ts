@@ -81,6 +81,7 @@ export class LeaseRevocation {
 
   async #revoke({ nodeId, pid }: Member, isOver: () => boolean): Promise<boolean> {
     const cluster = this.#cluster
+    // Any other replica would ignore the notices.
     // rule: only-obeying-replicas-are-revoked
     if (!includesMember(this.#obeying.members, { nodeId, pid })) return false
     await this.#announce({ nodeId, pid, isFinal: false }, isOver)
@@ -117,12 +118,14 @@ export class LeaseRevocation {
 
   /** Call this after a heartbeat has returned, and before it counts. Rejects like a read. */
   async confirm(): Promise<void> {
+    // Otherwise the server on 4 could resume for a moment, and renew the lease of a lock that 1 grants again.
     // rule: revoked-heartbeat-reads-log
     while (this.#syncedCount < this.#noticeCount) await this.#sync()
   }
 
   async #obey(isFinal: boolean): Promise<void> {
     const count = ++this.#noticeCount
+    // Otherwise `isHeld` would stay true on a replica that resumes, until the new state arrives.
     // rule: revocation-ends-ownership
     if (isFinal) this.#setRevoked(true)
     while (!this.#isClosed && this.#noticeCount === count && this.#syncedCount < count)

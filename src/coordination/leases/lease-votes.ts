@@ -52,6 +52,7 @@ export class LeaseVotes {
   constructor(options: LeaseVotesOptions, now: number) {
     this.#options = options
     this.#lastId = options.firstId
+    // Suppose that 1 renews with 2, which restarts and forms a ring with 3. Neither would know of the renewal.
     // rule: restart-counts-as-renewal
     this.assumeRenewal(now)
   }

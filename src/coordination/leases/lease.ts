@@ -208,6 +208,7 @@ export class Lease {
   async #renew(): Promise<void> {
     const sentAt = this.#timers.now()
     await this.#holder.heartbeat()
+    // The other replicas count from a later moment, so the lease ends here first.
     // rule: lease-runs-from-sending
     this.confirm(sentAt)
   }
@@ -246,6 +247,7 @@ export class Lease {
   }
 
   #refused(error: unknown): void {
+    // Otherwise 1 could resume after a minute, find itself alone, and keep its lock for another lease.
     // rule: minority-ends-grace
     if (!(error instanceof NoQuorumError)) return
     this.#graceUntil = Number.NEGATIVE_INFINITY

@@ -83,6 +83,7 @@ export class MemoryLeases {
   get #quorateRing(): QuorateRing | undefined {
     const { algorithm, presence } = this.#driver
     const ring = algorithm.control?.quorateRing
+    // Otherwise 1 could be partitioned, and renew on the quorum decision for its previous ring.
     // rule: renewal-needs-current-decision
     const isCurrent = ring?.seq === presence.ringSeq && ring.nodes.every(node => presence.nodes.includes(node))
     return isCurrent ? ring : undefined

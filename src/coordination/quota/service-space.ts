@@ -328,8 +328,10 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     if (growth > 0 && dataLimit !== undefined && used + growth > dataLimit.bytes)
       return (quota === undefined ? memoryError : quotaError)(dataLimit, growth, used)
     if (room === undefined) return undefined
+    // A delete frees space only through a compaction.
     // rule: keep-room-to-compact
     if (growth > 0 && total + growth > room.bytes) return this.#roomError(room, growth)
+    // Single removals would use up the logs' reserve, and reads and `clear()` would then fail too.
     // rule: last-space-is-for-clear
     if (kind === 'removal' && this.#exhaustedNode !== undefined) return exhaustedError(this.#exhaustedNode)
     const takesRoomOfDeletes = kind === 'value' && total + command.length > room.bytes * OVERFULL

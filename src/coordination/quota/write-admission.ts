@@ -74,6 +74,7 @@ export class WriteAdmission {
     const rules = this.#rules
     const growth = rules.growthOf(command)
     const bytes = Math.max(command.length, growth)
+    // A burst reaches the logs before any report of their space. If no disk has room, no later delete can commit.
     if (this.#flightBytes > 0 && this.#flightBytes + bytes > /* rule: bytes-in-flight */ rules.windowBytes)
       return undefined
     const measuring = this.#flightBytes + bytes > UNMEASURED_BYTES_MAX ? rules.measure() : undefined

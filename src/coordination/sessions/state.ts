@@ -191,6 +191,7 @@ export class SessionTable {
         return this.#release(
           command.sessions.flatMap(({ id, renewals }) => {
             const session = this.#byId.get(id)
+            // Otherwise an expiry in flight would free a lock whose lease was just confirmed.
             // rule: renewal-voids-expiry
             return session?.renewals === renewals ? this.#remove(session) : []
           }),
@@ -234,6 +235,7 @@ export class SessionTable {
 
   #connected(connection: SessionConnection): Session {
     const session = this.#usable(connection.id)
+    // Otherwise a frozen server could resume, and overwrite what its client has since written through another.
     // rule: session-epoch-fences
     if (session?.epoch !== connection.epoch) throw this.refusalOf(connection)
     return session

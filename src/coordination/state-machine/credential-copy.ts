@@ -1,6 +1,9 @@
 // The lock service's copy of the credentials, whose original is in the maps (../../node/access/credential-sources.ts).
 // It is replaced by compare-and-set. Stamps are random, so a delayed command cannot match a state that was lost and
 // rebuilt.
+//
+// A server takes the stamp before it reads the maps. Otherwise a slow node 3 could undo a revocation by node 1. A
+// recovery drops the copy.
 
 import { type Decoded, recordOf, TEXT, U53 } from '../../connection/codecs/codecs.js'
 

@@ -8,6 +8,7 @@ type TimedState = Pick<ConnectedMachine<unknown>, 'time' | 'offsets'>
 
 /** The offset of a node's wall clock from the service time. Undefined if it would rest on one other node's clock. */
 export function clockOffsetOf({ time, offsets }: TimedState, nodeId: number): number | undefined {
+  // Otherwise, if 3 is two hours behind and writes last, 1 would add two hours when it returns.
   // rule: downtime-on-own-clock
   const offset = offsets.of(nodeId) ?? offsets.median
   if (offset !== undefined) return offset
@@ -23,6 +24,7 @@ export function clockOffsetOf({ time, offsets }: TimedState, nodeId: number): nu
 export function agreedDowntime(measured: readonly number[], needed: number): number | undefined {
   // rule: downtime-needs-two-clocks
   if (measured.length < needed) return undefined
+  // Otherwise all entries would expire when 3 boots with a clock that is two hours ahead.
   // rule: downtime-is-the-median
   return Math.max(0, lowerMedian(measured))
 }

@@ -23,6 +23,7 @@ export const NO_TIME: TimeState = { micros: 0, timeOfDay: 0, isRunning: false }
 export function stampedTime(state: TimeState, { reading, timeOfDay }: TimeStamp): TimeState {
   // rule: service-time-never-decreases
   if (reading > 0) return { micros: Math.max(state.micros, reading), timeOfDay, isRunning: true }
+  // Otherwise all entries would expire when 3 joins with a wall clock that is an hour ahead.
   // rule: running-time-ignores-wall-clock
   if (state.isRunning) return state
   // The time always advances here, so that a second estimate has no effect.

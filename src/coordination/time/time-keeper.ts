@@ -139,6 +139,7 @@ export class TimeKeeper implements MachineObserver {
   /** The median of the wall clocks at that service time. In doubt it is too high, which shortens a later downtime. */
   #medianClock(reading: number, own: number): number {
     const { offsets, time } = this.#machine
+    // Otherwise, if 3 is behind and writes last before a backup, the restore would add its error.
     // rule: stamps-carry-median-clock
     if (offsets.median !== undefined) return Math.max(0, reading + offsets.median)
     return this.wallClocks.needed === 1 ? own : Math.max(own, reading + time.timeOfDay - time.micros)
@@ -198,6 +199,8 @@ export class TimeKeeper implements MachineObserver {
     let unansweredEpoch: number | undefined
     const isTrusted = (): boolean => {
       const { timeEpoch } = this.#machine
+      // If the first commit of a new cluster is slow, no replica knows the time. The first call would then wait for a
+      // second poll of the wall clocks.
       // rule: own-start-is-trusted
       if (this.#hasStartedEpoch) return true
       // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
@@ -242,6 +245,7 @@ export class TimeKeeper implements MachineObserver {
         await this.#estimate()
         continue
       }
+      // If this process was blocked for 10 s before it read the reply, it would be 10 s behind from then on.
       // rule: late-reading-is-repeated
       if (this.#timers.now() - askedAt <= LAG_MS || questions >= QUESTIONS_MAX) this.#know()
     }
@@ -258,6 +262,7 @@ export class TimeKeeper implements MachineObserver {
     if (isObsolete()) return
     const measured = [...poll.readings.values()].map(reading => reading - time.micros)
     const agreed = agreedDowntime(measured, this.wallClocks.needed)
+    // Otherwise 3 could restart with a wrong clock while 1 and 2 are busy, and decide the downtime alone.
     // rule: silent-clocks-refuse-calls
     if (agreed === undefined && !poll.hasReply && poll.silent.length > 0) throw silentClocksError(poll)
     const isTooLong = agreed !== undefined && Math.max(time.micros, time.timeOfDay) + agreed > JUMP_LIMIT_MICROS
@@ -365,6 +370,8 @@ export class TimeKeeper implements MachineObserver {
   }
 
   #followEpoch(): void {
+    // Suppose that 1 and 2 count too little downtime, and set a TTL. If 3 has kept running and returns, its clock would
+    // make the time jump past that deadline.
     // rule: new-epoch-resets-clock
     if (this.#epoch !== this.#machine.timeEpoch) this.#forget()
     this.#epoch = this.#machine.timeEpoch

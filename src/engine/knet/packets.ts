@@ -12,7 +12,7 @@
 //
 // The time in a ping is two 64-bit numbers: seconds and nanoseconds. In libknet the upper half of the nanoseconds is
 // always 0 and is echoed unread; corosync-ts uses it to announce zstd support. Libknet also ignores `timed` in a pong;
-// corosync-ts sets its highest bits to identify itself, and to ask a peer to wait (link-up-pace.ts).
+// corosync-ts sets its two highest bits to identify itself (link-up-pace.ts).
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../../base/wire/cursor.js'
 

@@ -503,6 +503,7 @@ export class AmfAgent {
     if (!this.manager.hasJoined(this.#service.self) && this.#failures.length === 0) return false
     const known = [state?.nodes.get(nodeDnOf(this.#node)) ?? { endsWithinMs: 0 }, this.#announced]
     const needed = this.#times
+    // Otherwise `web` would get 10 s to stop, while the other nodes still wait 1 s for it.
     // rule: unit-wait-grows-first
     const isShortForUnit = this.#units.some(({ dn }) => known.some(each => waitOf(each, dn) < waitOf(needed, dn)))
     // rule: takeover-wait-grows-first

@@ -3,6 +3,9 @@
 //
 // A guard may hold components as soon as the command is committed, and its confirmation may be lost. So from then on,
 // only a probe, a fence or an administrator proves that a node runs nothing.
+//
+// Cancelling its end needs no absent node, because one that has missed that command still knows of the mode. Once all
+// nodes have been present together, one may have left the mode, so all are needed again.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../engine/config/amf/model.js'

@@ -121,6 +121,7 @@ export class NodeAgents {
       new Maintenance(context).joined(nodeDn, request.held ?? [])
       const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
       Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
+      // A late notice must not release what the node's next agent runs.
       // rule: join-voids-notice
       delete node.hasStopNotice
       delete node.passedModel

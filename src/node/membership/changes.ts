@@ -82,6 +82,7 @@ function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, v
     case 'remove':
       return leaving(list, change.nodeId, facts)
     case 'drop':
+      // Otherwise a node that was added again meanwhile would be dropped although it votes.
       // rule: drop-from-reviewed-list
       if (change.version !== list.id.version) return undefined
       return {
@@ -148,6 +149,7 @@ function leaving(list: NodeList, nodeId: number, { present, voters }: ChangeFact
   if (rest.length === 0) throw refusal(CsError.INVALID_PARAM, `node ${nodeId} is the last voter`)
   // A node that is down counts for no majority, so its removal cannot lose one.
   if (!hasVote(known) || !present.includes(nodeId)) return next
+  // Suppose that 3 is down, and 2 is removed. 1 alone would be no majority of 1 and 3.
   // rule: removal-keeps-majority
   checkMajority(next, present, `without node ${nodeId}`)
   const awaited = rest.filter(id => !present.includes(id) && !voters.includes(id))

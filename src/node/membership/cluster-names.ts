@@ -1,5 +1,8 @@
 // Decides from a greeting whether its sender belongs to this node's cluster, as far as their names tell. In: greetings
 // and this node's disk report. Out: a verdict, and the listed nodes whose addresses another cluster has taken.
+//
+// If only one of two nodes has a name, neither may have another disk than the other's log records. Otherwise a test
+// node without a name could become the recorded disk of 3, and the real one would be refused.
 
 import { escapeControls } from '../../base/printable.js'
 import { type DiskReport, NO_NODE, recordedDisk, reportIn } from './disks.js'

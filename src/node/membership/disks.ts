@@ -64,12 +64,15 @@ export function recordedDisk(report: DiskReport | undefined, nodeId: number): nu
  * disk is in no log, so it is never superseded, and it supersedes no disk until a majority has admitted it.
  */
 export function isSuperseded(nodeId: number, own: DiskReport | undefined, other: DiskReport | undefined): boolean {
+  // Otherwise a retired host could stop a node of the restored cluster.
   // rule: other-state-supersedes-no-disk
   if (own?.origin !== other?.origin) return false
   if (own === undefined || other === undefined) return false
+  // A new host that has copied the state must not be stopped before it gets its vote.
   // rule: new-disk-is-not-superseded
   if (recordedDisk(own, nodeId) !== own.disk) return false
   const isLater = (compareTerms(other.term, own.term) || other.index - own.index) > 0
+  // Otherwise 5, which has missed the replacement of 3, would stop the new host.
   return /* rule: stale-log-supersedes-no-disk */ isLater && (recordedDisk(other, nodeId) ?? own.disk) !== own.disk
 }
 

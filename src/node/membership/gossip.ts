@@ -170,6 +170,7 @@ export class ListGossip {
     const { nodeId, given, stored, joined, hasFolder, wording = LIBRARY_WORDING, output } = options
     this.#options = options
     this.#names = new ClusterNames(nodeId, options.clusterName, options.run)
+    // Otherwise, if 1 has added 2 and restarts with its first list, it would ignore 2, and both would wait.
     // rule: stored-list-wins
     const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
     const clusterId = stored?.list.id.clusterId ?? ''
@@ -389,6 +390,7 @@ export class ListGossip {
     const isAtAddress = isListed && output.addressOf(nodeId) === source
     if (isListed && !isAtAddress) output.lookUp(nodeId, source)
     if (isAtAddress) this.#followRestore(id)
+    // Otherwise a node of another cluster that gets the address of 2 could replace the list.
     // rule: ignore-other-cluster
     if (areForeign(id, this.#list.id)) {
       // Two isolated nodes that ignore each other's greetings would otherwise wait for ever.
@@ -620,6 +622,7 @@ export class ListGossip {
   }
 
   #hearExclusion({ id, wasRemoved }: MessageOfKind<'excluded'>): void {
+    // Otherwise a late datagram would stop a node that was removed and added again.
     // rule: stale-list-excludes-no-node
     if (compareLists(id, this.#list.id) <= 0) return
     // A working cluster does not stop because a node of another one has taken the address of a peer.

@@ -328,6 +328,7 @@ export class ListEditor {
     if (announcement !== undefined) await this.change(() => announcement)
     if (this.#announcement === announcement) this.#announcement = undefined
     const move = this.#parts.gossip.firstMove
+    // Only a committed move retires the old address.
     // rule: followed-move-is-committed
     if (move !== undefined) await this.change(() => ({ kind: 'follow', ...checkedMember(move, this.limits) }))
   }

@@ -83,6 +83,7 @@ export function givenList(nodes: readonly ClusterMember[], configVersion: number
 
 /** Positive if `a` is the newer list. */
 export function compareLists(a: ListId, b: ListId): number {
+  // Otherwise, if 3 adds 5 after a forced recovery, the list of the returning nodes 1 and 2 would remove it.
   return a.configVersion - b.configVersion || /* rule: recovered-list-wins */ a.era - b.era || a.version - b.version
 }
 

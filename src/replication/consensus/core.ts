@@ -308,6 +308,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   get isInPrimary(): boolean | undefined {
+    // Otherwise the locks could serve on 4 and 5, while the checkpoints, whose voters have not shrunk yet, serve on 1,
+    // 2 and 3.
     // rule: logs-follow-primary
     return this.options.service?.primary?.isPrimary(this.totemRingSeq)
   }

@@ -1,6 +1,5 @@
 // The feature level of a log, and the other facts that decide which replicas may join it. In: entries that raise the
-// level or make the state durable. Out: the level at a position. docs/internals/replication/feature-levels.md has the
-// rules.
+// level or make the state durable. Out: the level at a position. spec/stored-state.md has the rules.
 
 import type { FieldReader, FieldWriter } from '../../connection/codecs/fields.js'
 import { BASE_LEVEL, hasRule, isUpgrade, isVersioned } from './feature-rules.js'

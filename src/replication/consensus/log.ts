@@ -508,10 +508,7 @@ export class ReplicaLog {
     this.#tail = this.#tail.map(entry => ({ ...entry, data: new Uint8Array() }))
   }
 
-  /**
-   * Encodes the log. Files use this layout too (docs/internals/replication/storage.md), so a change needs a new file
-   * version.
-   */
+  /** Encodes the log. Files use this layout too (spec: stored-state 2), so a change needs a new file version. */
   write(fields: FieldWriter): void {
     fields.fingerprint(this.#stateId)
     writePoint(fields, this.#point)

@@ -55,6 +55,8 @@ export class PrimaryVoters {
     const { holders } = core.group
     if (this.#done.members === members && this.#done.voters === voters && this.#done.holders === holders) return
     const lacksDisks = core.follows && core.isCertain && !this.#canStore(voters)
+    // Suppose that the log adds voter 4 while 4 and 6 exchange their addresses. The new voters could record no
+    // directory.
     // rule: late-moves-restart-election
     if (lacksDisks && needsElectionForMoves(core, this.#primary)) return void core.electAgain()
     if (voters.join() === votesOf(members).join() && this.#wanted.length === members.length)

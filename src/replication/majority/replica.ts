@@ -277,6 +277,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (founders.length > 0 && !this.#core.kernel.remembers) return { nodes: [], voters: founders }
     const lists = configuration?.()
     if (lists === undefined || lists.voters.length === 0) return { nodes: configured, voters: configured }
+    // Suppose that 1 is the only voter, adds 2, and starts to leave. If 2 is partitioned before it has the queues, it
+    // must not create empty ones.
     // rule: new-state-needs-leaving-voters
     if (changing === undefined || this.#core.kernel.remembers) return lists
     return { ...lists, voters: [...new Set([...lists.voters, ...changing.leavingVoters()])].sort((a, b) => a - b) }
@@ -445,6 +447,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get handover(): HandoverState {
     if (this.#isClosed) return 'done'
     if (this.#options.directory !== undefined && this.#machine.isInstalling) return 'busy'
+    // Otherwise, if 1 of two stops, the log of 2 would wait for it.
     // rule: leaver-passes-on-its-vote
     if (this.primary !== undefined && this.#primaryVoters!.isChanging) return 'busy'
     const { handover, group } = this.#core

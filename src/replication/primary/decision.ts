@@ -51,6 +51,7 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
     details.profile.origin !== profile?.origin
   const isForced = reports.some(report => report.forcesRecovery && !wouldLoseData(report))
   const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
+  // Otherwise 3 could restart in a partition, and serve alone.
   // rule: restarted-node-founds-nothing
   const mayFound = known === undefined && !hasLostRecord && storing.some(({ mayHaveRecord }) => !mayHaveRecord)
   const era = known === undefined ? 0 : known.era + 1

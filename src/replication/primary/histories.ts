@@ -59,6 +59,8 @@ export function missingBesideMoves(history: PrimaryHistory, reports: readonly No
       session.members.map(({ nodeId }) => nodeId).filter(other => other !== node)
     const copied = lackingAmong(onlyFrom('same host', reports)).filter(node => hasQuorum(session, othersOf(node)))
     const inNewHosts = lackingAmong(onlyFrom('same or unknown host', reports))
+    // Suppose that 1 of the primary 1, 2 is partitioned, and continues. If its clone starts beside 2, all members seem
+    // to be present.
     // rule: one-clone-makes-no-second-primary
     if (copied.length > 0 && inNewHosts.every(node => copied.includes(node))) return copied
     return absent.length > 0 || hasQuorum(session, lackingAmong(storing)) ? absent : lackingAmong(storing)

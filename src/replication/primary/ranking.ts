@@ -130,6 +130,8 @@ function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly numbe
     isOfOlderRelease ? highest(each => each.history.peak) : 0,
     highest(each => /* rule: older-history-wins */ each.profile.ageMs),
     history.era,
+    // Suppose that 3 has left the primary, and has counted a second more. It must not block 1 and 2 when it returns
+    // after they have moved.
     Number(isViable && !isVoid && /* rule: continued-history-ranks-last */ !isContinued),
     profile.ageMs,
     Number(isViable),

@@ -1,5 +1,5 @@
 // What a node stores about the primary component, and the messages with which the nodes compare that. Values to bytes
-// and back. docs/internals/primary-component.md has the formats.
+// and back (spec: stored-state 6).
 
 import {
   type Decoded,

@@ -192,6 +192,7 @@ export class PrimaryVoting implements PrimaryView {
   }
 
   isPrimary(ringSeq = this.#ringSeq): boolean | undefined {
+    // A replica may learn of a partition first, and must not open a term on the previous decision.
     // rule: decision-is-for-one-ring
     if (ringSeq !== this.#ringSeq) return undefined
     return this.#verdict && this.#verdict.root !== undefined
@@ -389,6 +390,7 @@ export class PrimaryVoting implements PrimaryView {
   #identitiesAfter(): RecordDetails['identities'] {
     const { identities } = this.details
     const selves = formerSelves(this.record.id, identities)
+    // Otherwise a clone of 1 that has joined and left could later complete the primary 1, 2, while 1 continues alone.
     // rule: clone-forgets-its-original
     const original = selves.findIndex(self => absentNodes([self], this.#decidedReports).length === 0)
     return original < 0 ? identities : identities.slice(-1 - original)

@@ -1,5 +1,5 @@
-// The files of a replica are made of blocks, each with a checksum. Little-endian. The layout of each kind is in
-// docs/internals/replication/storage.md; later releases read all of them.
+// The files of a replica are made of blocks, each with a checksum. Little-endian. Later releases read the layouts of
+// all kinds (spec: stored-state 2).
 //
 //   +0 'CSRB' | +4 kind u16 | +6 version u16 | +8 length of the content u32 | +12 CRC-32 of all else u32 | +16 content
 

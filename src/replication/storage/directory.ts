@@ -1,7 +1,6 @@
 // A replica's storage in a directory. Entries are appended to a log file in batches; when the log has grown, an image
 // of the state replaces it. Writes never block the caller. In: what the replica's core stores. Out: how much of it is
-// on disk, and disk errors, after which everything is rewritten to new files. docs/internals/replication/storage.md has
-// the layout.
+// on disk, and disk errors, after which everything is rewritten to new files. spec/stored-state.md has the layout.
 
 import { CsError } from '../../base/cs-errors.js'
 import { FailedSnapshot, type SnapshotView, viewOf } from '../../connection/codecs/snapshot-view.js'
@@ -715,6 +714,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#trouble = error
     if (this.#last !== undefined && this.#last.state !== 'stored') Object.assign(this.#last, { state: 'failed', error })
     if (isOutOfSpace(error)) this.#kept.dropAll()
+    // While a disk hangs, an open view would keep the old version of everything that is overwritten.
     // rule: disk-error-closes-views
     this.#abandonImages()
     this.#queue = []
@@ -765,6 +765,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (!this.space?.needsRoomOfFiles(this.#snapshotBytes)) return
     await this.#writing
     await this.#imaging
+    // Otherwise 3 could remove a write that only 1 and 3 have stored.
     // rule: remove-only-outdated-files
     const isOutdated = (this.#core?.securedLength ?? 0) > this.#goodLength
     const isFull = (this.#trouble as NodeJS.ErrnoException).code === 'ENOSPC'

@@ -1,4 +1,4 @@
-// The names of the files in a replica's directory (docs/internals/replication/storage.md).
+// The names of the files in a replica's directory (spec: stored-state 1).
 
 export const IDENTITY_FILE = 'replica'
 export const PROMISE_FILE = 'promise'

@@ -342,6 +342,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
         const wanted = Math.max(bytes, RELEASE_BYTES_MIN)
         volume.foundFull(wanted)
         if (await this.#givesUp(() => this.user?.isOverfull === true)) throw error
+        // Otherwise nothing could be deleted once another program has filled all volumes.
         // rule: full-volume-uses-reserve
         const isReleased = await release(wanted)
         if (!isReleased) throw error

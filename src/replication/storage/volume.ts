@@ -258,6 +258,7 @@ export class Volume {
       )
       .filter(share => share.garbageBytes >= this.#garbageBytesMin(share.compactedBytes))
       .sort((a, b) => b.garbageBytes - a.garbageBytes)
+    // Even an idle directory is compacted, or the old image of cleared maps would take the room of the queues.
     // rule: compact-before-space-ends
     best?.compact()
   }

@@ -2,6 +2,10 @@
 // checkpoints"). A holder reads the checkpoints' epoch, then confirms its locks, and sends its changes with that epoch.
 // If the epoch has changed, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in
 // their order.
+//
+// The confirmation marks the locks in their log. If a mark outlasts its lock, the next holder starts a new epoch, which
+// refuses the changes that are still in flight. A crash can lose marks, so each departure of a replica ends the epoch
+// too.
 
 import { Fifo } from '../../base/fifo.js'
 import type { Timer, Timers } from '../../connection/core/timers.js'
@@ -150,6 +154,7 @@ export class ChangeGuard {
   #advance(): void {
     for (let step = this.#next; step !== undefined && !this.#isBusy; step = this.#next) {
       if (typeof step === 'function') {
+        // Otherwise a change could be committed after the next holder has read the checkpoint.
         // rule: release-follows-changes
         if (this.#inFlight > 0) return
         this.#dropNext()
@@ -197,6 +202,7 @@ export class ChangeGuard {
       const epoch = await change.readEpoch()
       const upTo = this.#lastNumber
       this.extensible = undefined
+      // Otherwise a process that resumes could learn the new epoch before the loss of its lock, and write.
       // rule: confirm-locks-in-epoch
       await Promise.all([...this.holders].map(locks => locks.confirm(epoch)))
       this.#epoch = epoch

@@ -1,6 +1,9 @@
 // `npm run campaign power-cuts`: kills qemu while three nodes in its guest write to a map, boots the same disks again,
 // and checks that every node has every acknowledged write. Killing a process leaves the page cache intact; killing the
 // guest does not. A second run disables fsync in the guest and must lose writes, which shows that the check can fail.
+//
+// It needs Debian on x86-64 with `qemu-system-x86` and `e2fsprogs`, and downloads Debian's kernel and busybox into
+// `.campaign/`. A boot takes minutes with software emulation; `-- --accel kvm` selects hardware virtualisation.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'

@@ -57,6 +57,7 @@ export function killDeadline(
   // rule: grace-leaves-time-for-commands
   const commandMs = remaining.reduce((sum, { command, expires }) => sum + (expires ? 0 : (command?.timeoutMs ?? 0)), 0)
   const ends = [...leases].map(({ until, stopBy }) => {
+    // Otherwise `web` could ignore SIGTERM, and get the minute of `db` while another node starts it.
     // rule: guard-enforces-unit-deadline
     const unitStopBy = stopBy?.units[unitDnOf(own.component)]
     // After the lease, a watchdog counts down to a reset.

@@ -1,5 +1,8 @@
 // Decides, in a guard whose input has closed, whether it may send the stop notice (../leases/stop-notices.ts). In: the
 // cleanups after their last run, and the agent's address keepers. Out: why something may still run, if it may.
+//
+// It reads the host's addresses only after the address keeper has exited, because the keeper's last refresh may add one
+// again after its cleanup.
 
 import { copiesOfAddress } from '../addresses/address-interfaces.js'
 import type { Host } from '../host/host.js'

@@ -162,6 +162,8 @@ export class NodeLease {
     // The expiry may already be proven, and wait for its commit.
     // rule: expired-lease-stays-expired
     if (this.#host.uptimeMs() >= this.#until!) return
+    // Suppose that the token timeout is raised while all disks are full. This node must not use the longer lease while
+    // the others wait for the shorter one.
     // rule: renewal-keeps-committed-time
     const times = this.#known!
     this.#confirmed(since, times)

@@ -3,6 +3,9 @@
 //
 // At feature level 8 the state must equal that of 0.5.0, so a load cannot mark its model. Instead, each join and
 // heartbeat has the origin in `takeover`, which 0.5.0 stores without reading it. No component runs before a join.
+//
+// Until level 9, the replicas of a new cluster do not report the lease expiry of a node that needs a choice, so it
+// stays lost until `confirm-down`. A replica of 0.5.0 does report it.
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfState, ModelOrigin, TakeoverParts } from '../state.js'

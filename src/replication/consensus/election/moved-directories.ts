@@ -45,6 +45,7 @@ function renamed(log: ReportedLog, currentIdOf: CurrentIdOf): ReportedLog {
     recorded.some(id => id.nodeId === node && sameReplica(id, current.get(node) ?? NO_REPLICA)),
   )
   if (recorded.length === 0 || unmoved.length >= majorityOf(voters)) return log
+  // Suppose that 1 and 2 store a write, and 1 fails. 3 and an older clone of 2 must not continue without it.
   // rule: moved-directory-needs-all-voters
   if ([...current.values()].includes(undefined)) return log
   const lackingOn = (hosts: FormerHosts): readonly number[] =>

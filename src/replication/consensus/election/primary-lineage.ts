@@ -104,6 +104,8 @@ export class PrimaryLineage {
 
   /** If false, the replica asks for that log again after a timeout. */
   mayStore(root: number | undefined): boolean {
+    // Otherwise an unused node could receive one log of the winner and crash. It would then have data, win, and empty
+    // the winner's other logs.
     // rule: decision-precedes-other-log
     return this.#context.rules.primary?.mayStoreLogOf(root) ?? true
   }

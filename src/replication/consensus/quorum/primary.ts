@@ -37,6 +37,7 @@ export function chooseForPrimary(
   const hasFounders = primary.founders.length > 0
   const heard = hasFounders ? input.reports.filter(hasDirectory) : input.reports
   const unheard = votersWithout(hasFounders ? primary.founders : primary.members, heard)
+  // Otherwise the replica of a new node could join first, and acknowledge writes that the winner's log replaces.
   // rule: defeated-log-waits-for-founders
   const nodes = input.recovery === 'forced' ? [] : unheard
   return nodes.length === 0 ? among(input.reports) : waitOn(input.isOverdue ? 'nodes' : 'answers', nodes)
@@ -51,6 +52,7 @@ export function withinPrimary(primary: PrimaryView, input: ChoiceInput, choice: 
   // Later members of the primary cannot tell whether there is a state.
   // rule: new-state-needs-founders
   const absent = choice.kind === 'new' ? primary.absentFounders : []
+  // Without directories, the frozen servers of 1 and 2 may have the only state while their agents vote.
   // rule: new-state-needs-frozen-replicas
   const frozen = choice.kind === 'new' || choice.kind === 'leftover' ? excluded : []
   const nodes = [...new Set([...absent, ...frozen])]

@@ -24,7 +24,10 @@ export class Agreement {
   readonly #pause = new LossPause()
   #visits = 0
   #isCounted = false
-  /** True if the token leaves with ON. The representative sets it one rotation before it relies on it. */
+  /**
+   * True if the token leaves with ON. The representative sets it one rotation before it relies on it, so that the
+   * others have a timer for a lost announcement.
+   */
   #passesOn = false
   /** True if a member has asked for a rotation since the last visit. */
   #isRotationWanted = false

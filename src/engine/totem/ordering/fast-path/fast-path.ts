@@ -264,6 +264,7 @@ export class FastPath implements VisitShortcuts {
         if (context.position === 0) this.#lender.requestCame(position, first)
         break
       case Probe.tokenLoan:
+        // Otherwise a delayed loan would be used while the token is elsewhere.
         // rule: loan-names-last-visit
         if (position !== 0 || !this.#hasAsked || first !== this.#tokenSeq || second === undefined) break
         if (((second - log.aru) | 0) >= 0) this.#loanSeq = second
@@ -300,6 +301,7 @@ export class FastPath implements VisitShortcuts {
       this.#isReviewDue = false
       if (this.#isInRing) this.#acknowledgements.flush()
       if (this.#isInRing) this.#reportRounds()
+      // Otherwise a duplicate of a loan would be used again.
       // rule: borrower-has-all-messages
       if (this.#isInRing && this.#loanSeq === this.#ordering.log.aru) this.#borrow({ seq: this.#loanSeq })
       if (this.#isInRing) this.#lender.serve(this.#agreement.isOn)
@@ -310,6 +312,7 @@ export class FastPath implements VisitShortcuts {
 
   #reportRounds(): void {
     const { completed } = this.#rounds
+    // Otherwise a partitioned representative would deliver its clients' messages for a whole hold time.
     // rule: held-token-needs-round
     if (this.#ownRound !== undefined && this.#ownRound <= completed) {
       this.#ownRound = undefined

@@ -46,6 +46,7 @@ export class Lender {
     const held = this.#context.ordering.copy.held
     if (held === undefined) return
     const frames = (seq - held.seq) >>> 0
+    // Otherwise a duplicate of an old frame would end the loan of 4, and 5 would get the same number.
     // rule: old-frame-ends-no-loan
     if (frames === 0 || frames > LIGHT_FRAMES_MAX) return
     this.#lentFrames += frames
@@ -63,6 +64,8 @@ export class Lender {
       // rule: one-loan-at-a-time
       if (held === undefined || !ordering.hold.isHeld || (held.retransFlag & BORROWER_BITS) !== 0) return
       const isCrowded = this.#requests.size * TURN_DELAYS > members.length
+      // Each loan takes two delays, where a rotation needs one for each writer. Loans free no frames either, so a long
+      // `hold` would fill the receive window.
       // rule: loans-give-way-to-rotation
       if (!isOn || isCrowded || this.#lentFrames >= LENT_FRAMES_MAX) {
         this.#requests.clear()

@@ -44,6 +44,7 @@ export class RingLoad {
 
   get isBusy(): boolean {
     const { environment, ordering } = this.#context
+    // Loans bypass flow control.
     // rule: backlog-ends-fast-path
     return environment.timers.now < this.#busyUntil || ordering.outbox.waiting > LIGHT_FRAMES_MAX
   }
@@ -66,6 +67,8 @@ export class RingLoad {
     const { environment, ordering, counts } = this.#context
     const { now } = environment.timers
     const frames = ((ordering.log.aru - this.#loadSeq) >>> 0) + sent
+    // A direct message replaces an ordered one. Without this credit, consecutive durable writes on a fast network would
+    // alternate between both modes.
     // rule: direct-messages-offset-load
     const credit = DIRECT_MESSAGE_CREDIT * (counts.directMessages - this.#loadMessages)
     const load = Math.max(0, this.#load + frames - credit - (now - this.#loadAt) * LIGHT_FRAMES_PER_MS)
