@@ -16,7 +16,11 @@ interface Unread {
   readonly bytes: number
 }
 
-/** An ordered stream of events for one consumer. Leaving the loop does not end it: call `stop`. */
+/**
+ * An ordered stream of events for one consumer. Leaving the loop does not end it: call `stop`. It fails with
+ * `CS_ERR_NO_RESOURCES` if too many events are unread. Garbage collection stops an unreferenced map watch,
+ * `followLeader`, or subscription without a `filter`.
+ */
 export interface Tracking<Event> extends AsyncIterable<Event> {
   /** Stops the tracking; earlier events can still be read. */
   stop(): Promise<void>

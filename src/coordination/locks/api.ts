@@ -21,13 +21,21 @@ import type { LockService } from './service.js'
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, value: unchecked }
 const LOCK_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, shared: checkBoolean }
 
-/** The options of `lock`. By default, it waits indefinitely for an exclusive lock that does not expire. */
+/**
+ * The options of `lock`. By default, it waits indefinitely for an exclusive lock that does not expire.
+ *
+ * With several names, the options apply to the whole call. It takes the locks in the byte order of their names, and
+ * starts again if it loses one while it waits. If it fails, it releases those that it has taken.
+ *
+ * While grants are paused after a restart, `waitMs: 0` fails at once on a network client. An embedded node or a
+ * daemon's client waits for the end of the pause, and then tries once.
+ */
 export interface LockOptions extends WaitOptions {
   /** Acquires the lock in shared mode, together with other shared holders. */
   readonly shared?: boolean
   /**
    * The lock expires this long after its grant, even if its holder hangs. Only `lock.renew()` restarts the time. By
-   * default there is no limit.
+   * default there is no limit. With several locks, it counts from the last grant.
    */
   readonly ttlMs?: number
 }
@@ -67,7 +75,13 @@ class Ownership extends Holder {
     return this.#held.signal
   }
 
-  /** False after a release, and as soon as this process knows of a loss. Use it as the condition of a loop. */
+  /**
+   * False after a release, and as soon as this process knows of a loss. Use it as the condition of a loop.
+   *
+   * Use it instead of `signal` in synchronous code: it needs no timer to notice that `ttlMs` or a network client's
+   * lease has expired. On an embedded node or a daemon's client, it can miss a partition that began while the event
+   * loop was blocked, until the node has read its pending events. A pause can also begin right after the check.
+   */
   get isHeld(): boolean {
     return this.#held.isHeld
   }

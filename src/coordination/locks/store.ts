@@ -12,7 +12,10 @@ export interface LockHolder {
   readonly nodeId: number
   /** The process id, on the host of that process. */
   readonly pid: number
-  /** The time of the grant, or of the request for a waiter, by the clock of the client's node. */
+  /**
+   * The time of the grant, or of the request for a waiter, by the clock of the client's node. It can be earlier than
+   * the grant if the previous holder's node restarted and rejoined within its lease.
+   */
   readonly since: Date
   /** The `label` of a network client. Absent for other processes. */
   readonly client?: string

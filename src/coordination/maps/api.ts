@@ -150,6 +150,8 @@ export class SharedMap<Value> {
   /**
    * The number of entries with that key prefix. It has the guarantee of `get`, and reads no values.
    *
+   * Without a prefix, its time does not depend on the size of the map, unless many entries have just expired.
+   *
    * @throws {@link NoQuorumError} if no majority was available in time.
    * @example
    * ```ts
@@ -185,6 +187,8 @@ export class SharedMap<Value> {
   /**
    * The next entries with a key prefix, in key order. Each page is a separate read: an entry that exists throughout
    * appears exactly once, and others may be missing.
+   *
+   * Keys are ordered as by JavaScript's `<`.
    *
    * @throws {@link NoQuorumError} if no majority was available in time.
    * @example
@@ -264,7 +268,8 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Deletes all entries, or those with a key `prefix`, in one atomic write.
+   * Deletes all entries, or those with a key `prefix`, in one atomic write. Watches get one delete for each entry,
+   * perhaps after the call has resolved.
    *
    * @throws TypeError if `prefix` is present but empty or undefined, or an option is unknown. Nothing was written.
    * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
@@ -285,7 +290,8 @@ export class SharedMap<Value> {
 
   // Figures: untested: the default is not a named constant
   /**
-   * Adds an integer, by default 1, to the value in one step, and resolves with the sum. A missing entry counts as 0.
+   * Adds an integer, by default 1, to the value in one step, and resolves with the sum. A missing entry counts as 0. In
+   * a map of bytes, the value is decimal text.
    *
    * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
    * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it may count

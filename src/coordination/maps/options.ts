@@ -26,7 +26,7 @@ export interface EntryOptions {
   /**
    * Deletes the entry when its owner is gone: this process exits or its node is partitioned, or a network client's
    * session ends. It does not return with its owner, so set it again. If omitted, `update` and `compareAndSet` keep an
-   * ephemeral entry with its current owner.
+   * ephemeral entry with its current owner. A `set` without the option makes the entry permanent.
    */
   readonly ephemeral?: boolean
 }
@@ -65,11 +65,14 @@ export interface ClearOptions extends CallOptions {
 
 /** The options of `map.watch`. */
 export interface MapWatchOptions {
-  /** Resumes after the change with this revision. */
+  /** Resumes after the change with this revision. `entries` then shows the map at that revision. */
   readonly afterRevision?: number | undefined
   /** With false, the watch reads no entries, and yields only changes. A gap then ends it, as with `afterRevision`. */
   readonly entries?: boolean
-  /** The loop throws a NoQuorumError when this node loses the majority. By default it waits until the node is back. */
+  /**
+   * The loop throws a NoQuorumError when this node loses the majority. By default it waits until the node is back. With
+   * the option, it also throws after a lease without a reply, and the process makes one read each second.
+   */
   readonly requireQuorum?: boolean
   /** Stops the watch when it aborts. The call or the loop then throws its reason. */
   readonly signal?: AbortSignal

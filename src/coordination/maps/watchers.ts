@@ -24,9 +24,15 @@ export interface EntryChange<Value> {
   readonly value: Value | undefined
   /** The previous value; undefined if the entry is new, or that value cannot be decoded. */
   readonly before: Value | undefined
-  /** Pass it as `afterRevision` to resume after this change. */
+  /**
+   * Pass it as `afterRevision` to resume after this change. Revisions increase, but are not consecutive. Of those in a
+   * resync, only the last can be passed.
+   */
   readonly revision: number
-  /** True if earlier changes may be missing. The changes with this mark lead to the current entries. */
+  /**
+   * True if earlier changes may be missing. The changes with this mark lead to the current entries. Deletes come first.
+   * If no entry differs, the next change has the mark.
+   */
   readonly isResync: boolean
   /** Set if the entry exists, but its new value is not JSON. To read it, open the map with `{ bytes: true }`. */
   readonly error?: Error

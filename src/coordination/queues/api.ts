@@ -187,7 +187,10 @@ export class JobQueue<Value> {
     await this.#jobs.access.write('queue.clear', { queue: this.name }, { signal })
   }
 
-  /** Forgets the deduplication ids of all jobs that are done or deleted. Resolves with their number. */
+  /**
+   * Forgets the deduplication ids of all jobs that are done or deleted. Resolves with their number. A repeated `put`
+   * then adds its job again.
+   */
   forgetDeduplicationIds(options?: CallOptions): Promise<number>
   /** The same without options, so that the method can be passed as a callback. */
   forgetDeduplicationIds(): Promise<number>
@@ -212,7 +215,10 @@ export class JobQueue<Value> {
     return letters.map(letter => ({ ...letter, value: this.#tryDecode(letter.value) }))
   }
 
-  /** Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. */
+  /**
+   * Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. They
+   * keep their ids and options.
+   */
   requeueDeadLetters(ids: DeadLetterSelection, options?: CallOptions): Promise<number>
   /** The same without options, so that the method can be passed as a callback. */
   requeueDeadLetters(ids: DeadLetterSelection): Promise<number>

@@ -66,6 +66,9 @@ export abstract class Holder {
    * may reject with {@link ResultUnknownError}. Earlier writes stay, so put those that belong together in one
    * transaction.
    *
+   * A holder's first call, even a read, costs one more write and round trip. Its calls keep their order, but one
+   * through `cluster.map()` may overtake them. A release waits for its pending writes.
+   *
    * @example
    * ```ts
    * await client.lock('stock', async lock => {

@@ -23,7 +23,7 @@ const DEFAULT_DEDUPLICATION_MS = 600_000
 
 /** The options of `queue.put`: when the job is delivered, how it is retried, and how duplicates are detected. */
 export interface PutOptions {
-  /** The job is not delivered before this time has passed. */
+  /** The job is not delivered before this time has passed. It then joins the end of the queue. */
   readonly delayMs?: number
   /** After this many deliveries without `done`, the job becomes a dead letter. By default there is no limit. */
   readonly maxAttempts?: number
@@ -39,7 +39,10 @@ export interface PutOptions {
   /** Makes `put` idempotent: while the queue knows this id, another `put` with it adds nothing. */
   readonly deduplicationId?: string
   // Figures: DEFAULT_DEDUPLICATION_MS
-  /** How long the queue remembers `deduplicationId` after the job is done or deleted. The default is 10 minutes. */
+  /**
+   * How long the queue remembers `deduplicationId` after the job is done or deleted. The default is 10 minutes.
+   * Remembered ids count toward the quota, even after `cancel` or `clear`.
+   */
   readonly deduplicationMs?: number
 }
 

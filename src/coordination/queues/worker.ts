@@ -43,13 +43,18 @@ const WORK_CHECKS = {
 /**
  * Runs one job for `queue.work`. The job is done when it returns or resolves, and fails when it throws or rejects. Its
  * result is not stored.
+ *
+ * The job also fails if its last `fail`, `putBack` or `postpone` was refused, unless the handler then calls `done`.
  */
 export type JobHandler<Value> = (job: Job<Value>) => unknown
 
 /** The options of `queue.work`. */
 export interface WorkOptions<Value> {
-  // Figures: DEFAULT_CONCURRENCY
-  /** How many handlers run at once. The default is 1. */
+  // Figures: DEFAULT_CONCURRENCY, CONCURRENCY_MAX
+  /**
+   * How many handlers run at once. The default is 1. At most 10 000 are allowed. A handler that ignores `job.signal`
+   * keeps its slot.
+   */
   readonly concurrency?: number
   /** A job is redelivered after this time, even if its handler hangs. `job.renew` restarts the time. */
   readonly ttlMs?: number
@@ -74,7 +79,12 @@ function checkNoGenerator(value: unknown): void {
     throw wrongArgument('handler', 'a function without yield', value)
 }
 
-/** A running worker, from `queue.work`. Await its `stop` before `close()`, which does not wait for running jobs. */
+/**
+ * A running worker, from `queue.work`. Await its `stop` before `close()`, which does not wait for running jobs.
+ *
+ * It requests its next job together with the `done` of the last one. If it stops before it has started that job, no
+ * attempt is used; if it is killed, that attempt counts.
+ */
 export class QueueWorker {
   /** Resolves after `stop` or the `close` of the cluster. Rejects after an error from which it cannot recover. */
   readonly stopped: Promise<void>

@@ -11,6 +11,9 @@ export interface CallOptions {
   /**
    * Ends the call when it aborts. A read rejects with its reason. A write that was not sent is never applied, and its
    * error has `applied: 'no'`; one that was sent rejects with ResultUnknownError.
+   *
+   * In an embedded node, a write that waits for a majority counts as sent. `release`, `resign`, `fail` and `putBack`
+   * still take effect after an abort; only the wait for them ends.
    */
   readonly signal?: AbortSignal | undefined
 }
