@@ -87,6 +87,8 @@ export interface SubmitOptions extends CallOptions {
  *
  * The state machine must start with the same state on all nodes. Load initial data with commands, or restore a backup.
  *
+ * Replicas use the process groups `NAME` and `replicas of NAME`. Other members of `NAME` can delay the first start.
+ *
  * @throws `ReplicaFilesError` if the directory cannot be used, for example because another replica has it.
  * @example
  * ```ts
@@ -302,7 +304,10 @@ export class Replica<Result> {
     }
   }
 
-  /** Resolves when this replica has applied every command that was acknowledged on any node before the call. */
+  /**
+   * Resolves when this replica has applied every command that was acknowledged on any node before the call. An
+   * asynchronous state machine also needs it after `active`, because it may still be applying earlier commands.
+   */
   sync(): Promise<void> {
     return this.#drivers.sync()
   }
@@ -330,6 +335,9 @@ export class Replica<Result> {
    * It needs a majority as quorum, and stops no replica. A difference makes `health` critical until a later call finds
    * those nodes equal. Meanwhile, replicas that differ from a majority leave transfers and backups to the others.
    *
+   * Commands wait on each replica until its snapshot calls `release` or ends. The result is not stored, so call it
+   * again after all replicas have stopped.
+   *
    * @throws `ClusterError` with the code `CS_ERR_BAD_OPERATION` if the states differ. It names the groups of nodes.
    * @throws `ClusterError` with the code `CS_ERR_TRY_AGAIN` without a quorum, or if no other replica has replied.
    */
@@ -347,7 +355,8 @@ export class Replica<Result> {
   /**
    * Forced recovery, for replicas with a majority as quorum whose `blockingReason` persists. They continue with the
    * best available state, or start a new one, and the present nodes become the voters. Commands that only the missing
-   * nodes have are lost, even if these nodes return. Returns false if no recovery is needed.
+   * nodes have are lost, even if these nodes return. Returns false if no recovery is needed. A membership change
+   * cancels the recovery; call it again then.
    */
   forceRecovery(): boolean {
     return this.#driver.algorithm.forceRecovery?.() ?? false
@@ -383,7 +392,10 @@ export class Replica<Result> {
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))
   }
 
-  /** Hands the state over to the members that lack it, stores a snapshot in the directory, and leaves the group. */
+  /**
+   * Hands the state over to the members that lack it, stores a snapshot in the directory, and leaves the group. If the
+   * disk hangs, the directory stays locked until its writes complete.
+   */
   close(): Promise<void> {
     this.#registration.closed()
     return this.#drivers.leave()

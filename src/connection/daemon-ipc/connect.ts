@@ -32,6 +32,14 @@ export interface ConnectOptions extends DaemonAddress {
   /**
    * The handle survives a restart of the daemon or the coordination server: it rejoins groups, and resumes trackings,
    * watches and replicas. Locks are lost. Calls wait for the reconnection for at most `timeoutMs`.
+   *
+   * The first `connect` still needs a daemon. The handle keeps the process running while it retries, and emits `end` if
+   * the new daemon has another node id or cluster name, or refuses this user. A handle that runs an availability agent
+   * must not set this option.
+   *
+   * During the outage, a group reports all members as left, and quorum trackings report no quorum. Afterwards, requests
+   * for locks and jobs wait behind the others. Subscribe again to get retained events, and read tracked cmap keys
+   * again.
    */
   readonly reconnect?: boolean
   /**

@@ -30,7 +30,10 @@ export interface NodeDescription {
   /** The UDP port, which must be the same on all nodes. Default: 5405. */
   readonly port?: number
   // Figures: EMBEDDED_TOKEN_MS
-  /** The token timeout in milliseconds, from which the other timeouts are derived. Default: 1000. */
+  /**
+   * The token timeout in milliseconds, from which the other timeouts are derived. Default: 1000. If you set it, each
+   * node beyond the third adds to the time after which a failed one is removed.
+   */
   readonly token?: number
   // Figures: CONTINUE_MIN_MS, CONTINUE_MAX_MS
   /**
@@ -49,6 +52,11 @@ export interface NodeDescription {
   /**
    * The name of the cluster: `totem.cluster_name`. Nodes with different names share nothing. It is part of the name of
    * the node's folder, so changing it needs a stop of all nodes.
+   *
+   * A node that finds other names at listed addresses logs an error. It stops with `NotAMemberError` if it has had no
+   * majority since its start, and those names leave no room for one. A node without a name is refused at an address
+   * where a named node has stored the state, and the reverse. Daemons ignore names, so only a running node from a
+   * description keeps another name out of their ring.
    */
   readonly clusterName?: string
   /** More keys of the totem section, with their names in corosync.conf. */

@@ -100,6 +100,9 @@ export interface StartOptions {
    * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires a description
    * as `config`, except for `nextKeyFile`. A description with an address beyond loopback needs this option;
    * `false` sends everything in clear text.
+   *
+   * It is short for `transport: 'knet'`, `secauth: 'on'` and a key in `config.totem`, which also takes another cipher.
+   * With a corosync.conf, `false` turns off the default encryption of knet, but not one that the file asks for.
    */
   readonly encryption?: EncryptionOptions | false
   /**
@@ -114,6 +117,9 @@ export interface StartOptions {
    * several nodes may share it. If `config` is a file, the default is the state directory of that configuration. If it
    * is a description, there is no default. Maps, queues and retained events store data only if every voter has a
    * directory, or with `memoryOnly`. Groups, locks and elections need none.
+   *
+   * An empty string has the effect of `memoryOnly`. The start rejects if the directory cannot be used, unless it is the
+   * default and has no state; the node then logs a warning, and runs without it.
    */
   readonly stateDir?: string
   /** Stores nothing on this node, and accepts its writes although they are lost when all nodes stop. */
@@ -129,13 +135,20 @@ export interface StartOptions {
    */
   readonly memoryBytes?: number
   // Figures: HAND_OVER_MS
-  /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
+  /**
+   * How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms).
+   *
+   * With 0 there is no handover, and a stop does not count as clean, so locks pause after a stop of all nodes.
+   */
   readonly handOverMs?: number
   /** The status page and the metrics. */
   readonly status?: StatusOptions
   /** Serves clients and tools on a Unix socket, over TLS, or both. Default: neither. */
   readonly listen?: ListenOptions
-  /** Receives the engine's log lines. Without it nothing is logged. */
+  /**
+   * Receives the engine's log lines. Without it nothing is logged. Warnings about a description then become process
+   * warnings. The `logging` section of a file does not apply.
+   */
   readonly log?: (record: LogRecord) => void
   /** The least severe level that is passed to `log` (default: info). */
   readonly logLevel?: LogLevel
@@ -147,7 +160,11 @@ export interface StartOptions {
   // Figures: DEFAULT_MAX_QUEUED_BYTES
   /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
   readonly maxQueuedBytes?: number
-  /** With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. */
+  /**
+   * With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. The
+   * warning has the code `COROSYNC_UNKNOWN_OPTION`, `COROSYNC_SURPLUS_ARGUMENT` or `COROSYNC_LOSSY_VALUE`, and
+   * `node --trace-warnings` shows the call.
+   */
   readonly strict?: boolean
   /** @internal Sets `totem.fast_path: no` on this node only, even if it gets its configuration from the cluster. */
   readonly withoutFastPath?: boolean

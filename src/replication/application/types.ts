@@ -14,6 +14,9 @@ export interface CommandMeta extends EntryMeta, MachineMeta {
   /**
    * Milliseconds since 1970. The time is the same on every replica, and never goes back. It is undefined while the
    * log is at version 0. Reading it throws a TypeError if the state machine has no `supportedVersion`.
+   *
+   * It follows the median of the replicas' clocks at the time of sending, so one wrong clock of three has no effect. If
+   * most clocks are set back, it does not advance until they reach it again.
    */
   readonly timeMs: number | undefined
 }
@@ -41,6 +44,11 @@ export interface StateMachine<Result, Saved = Uint8Array> {
   /**
    * The highest version that this code supports, from 1. Raise it whenever a command gets another effect, or a snapshot
    * another format, and keep the old behaviour for a lower `meta.version`.
+   *
+   * A new state starts at the highest version that its replicas support. Before an existing one rises, a replica tries
+   * its `snapshot` at the new version, and `blockedReason` of `upgradeStatus` names a failure. Commands then wait until
+   * a majority has stored a snapshot. A voter that has never run a replica holds the version until `finalizeUpgrade`.
+   * Without `fsync` it blocks that call too, so run a witness there, or remove its vote.
    */
   readonly supportedVersion?: number
   /**
@@ -52,10 +60,14 @@ export interface StateMachine<Result, Saved = Uint8Array> {
    * the remaining commands at once, because it may have their only copy. That can block the event loop.
    */
   apply(command: Uint8Array, meta: CommandMeta): Result
+  // Figures: SNAPSHOT_TIMEOUT_TICKS * REPLICA_TICK_MS, call-watch.ts: HANG_MS
   /**
    * Returns the whole state in the format of `meta.version`, as bytes or as an iterable of chunks. Chunks need version
    * 1 or later. Commands wait until the last one, or until you call `meta.release()`. It is also called at the start,
    * as a check, and at `close`. If it throws, the replica logs that and continues.
+   *
+   * A state that began without a version needs its earlier, whole format while `meta.version` is 0. A synchronous call
+   * may take 30 s, and a promise or a chunk 10 s, before another replica is asked for the state.
    */
   snapshot(meta: SnapshotMeta): Saved
   /** Replaces the whole state with a snapshot. */

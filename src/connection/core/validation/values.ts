@@ -70,7 +70,17 @@ export function checkName(name: string, value: unknown): asserts value is string
   if (UNPAIRED_SURROGATE.test(value)) throw wrongArgument(name, 'text without unpaired surrogates', value)
 }
 
-/** Selects JSON values for a map, queue or channel, which is the default. A `Date` is read back as a string. */
+/**
+ * Selects JSON values for a map, queue or channel, which is the default. A `Date` is read back as a string.
+ *
+ * A value is refused if JSON would change it: if it contains `NaN`, `Infinity`, a `Map`, `Set`, `RegExp`, `Error`,
+ * promise, function, symbol, invalid `Date`, binary data, an instance that would become `{}`, or an array with
+ * `undefined` or a named field. A `BigInt`, a cycle, or nesting too deep for `JSON.stringify` is refused even with
+ * `strict: false`.
+ *
+ * `toJSON` is applied. Fields that are `undefined`, not enumerable or keyed by a symbol are omitted, and `-0` becomes
+ * `0`.
+ */
 export interface JsonOptions {
   /** False or omitted for JSON values. */
   readonly bytes?: false

@@ -1,4 +1,5 @@
-// The rules of node:dgram: creating sockets, zones of addresses, buffer sizes, and MTUs.
+// The rules of node:dgram: creating sockets, zones of addresses, buffer sizes, and MTUs. A node gets no ICMP errors
+// through it, so a knet link fails by timeout, or when this host has no route.
 
 import { createSocket, type Socket } from 'node:dgram'
 import { type IpAddress, ipFromBytes, isLinkLocal, isLoopback, sameIp } from '../../../engine/config/ip.js'
