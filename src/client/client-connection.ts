@@ -50,7 +50,8 @@ export interface ClientEvents {
   reconnect: [server: string]
   /**
    * The cluster has released what this client owned in `service`: `locks`, `maps` or `queues`. The client stays usable,
-   * and its next write opens a new session. Set ephemeral entries again.
+   * and its next write opens a new session. Set ephemeral entries again. Include those whose `set` has not resolved
+   * yet, because it may have succeeded in the old session.
    */
   sessionExpired: [event: { readonly service: string }]
   /** Acknowledged writes of `service` may be lost, as after a restore or a forced recovery. */

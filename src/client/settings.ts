@@ -28,7 +28,8 @@ const TIME_MAX_MS = 2 ** 31 - 1
 export interface ClientOptions {
   /**
    * The servers: `host:port` for TLS, `tcp://127.0.0.1:port` without TLS, or the path of a Unix socket. Defaults to
-   * COROSYNC_SERVERS, then to the servers in the credential file, then to this user's standalone node.
+   * COROSYNC_SERVERS, then to the servers in the credential file, then to this user's standalone node. Each address of
+   * a host name counts as a server, and names are looked up again for each connection.
    */
   readonly servers?: string | readonly string[] | undefined
   /** A JSON file with `token`, `ca` and `servers`. Defaults to COROSYNC_CREDENTIAL_FILE. */
@@ -68,7 +69,10 @@ export interface ClientOptions {
   readonly timeoutMs?: number | undefined
   /** Ends the wait of `connect`, which then rejects with its reason. It has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined
-  /** Names this client in listings. Defaults to the host name and the process id. */
+  /**
+   * Names this client in listings. Defaults to the host name and the process id. A client whose services use different
+   * servers is listed at each.
+   */
   readonly label?: string | undefined
   /** Receives log lines, such as the reason for each change of server. */
   readonly log?: ClusterContext['logger']

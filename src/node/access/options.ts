@@ -16,17 +16,24 @@ export interface ListenOptions {
   /** `host` or `host:port` (default port: 5410). Needs credentials and, unless it is loopback, a certificate. */
   readonly address?: string | undefined
   /**
-   * `host` or `host:port` under which clients learn of this server, or `none`. Defaults to the host of `address` or
-   * of the ring, whichever the certificate covers, and to the port of `address`.
+   * `host` or `host:port` under which clients learn of this server, or `none`. Defaults to the host of `address` or of
+   * the ring, whichever the certificate covers, and to the port of `address`. A listener without TLS advertises
+   * nothing, and only clients on loopback learn loopback addresses.
    */
   readonly advertise?: string | undefined
-  /** The folder `node` of `corosync-services init`. It has the defaults of the next three options. */
+  /**
+   * The folder `node` of `corosync-services init`. It has the defaults of the next three options. It does not encrypt
+   * the ring.
+   */
   readonly secretsDir?: string | undefined
   /** The server's certificate chain, as PEM. Like the other two files, it is read again when it changes. */
   readonly certFile?: string | undefined
   /** The private key of the certificate, as PEM. */
   readonly keyFile?: string | undefined
-  /** The hashes of the first credentials. */
+  /**
+   * The hashes of the first credentials. The file is the same on all nodes:
+   * `{"credentials": [{"id", "name", "role", "prefix", "sha256"}]}`, with the hexadecimal hash of a random token.
+   */
   readonly credentialsFile?: string | undefined
   // Figures: LEASE_CAP_MS.least, LEASE_CAP_MS.most, LEASE_CAP_MS.usual
   /** The longest lease of a session, from 1000 to 600 000 ms (default: 30 000). */
