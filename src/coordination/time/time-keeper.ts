@@ -2,6 +2,8 @@
 // other replicas. A newly started replica requests a clock reading from them before it sends a command. The wall clocks
 // are used only if no replica has a clock (downtime.ts). In: stamps in the log, commands. Out: stamped commands, and
 // those of ../state-machine/control-commands.ts.
+//
+// A downtime is measured from the service's last write. Where it does not count, neither does the idle time before it.
 
 import { durationText } from '../../base/duration.js'
 import { ResultUnknownError } from '../../connection/core/errors.js'

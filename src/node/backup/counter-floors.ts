@@ -1,6 +1,9 @@
 // Where the counters of a restored service continue. A backup does not show the fencing tokens and job ids that were
 // issued after it, so they continue above a bound that grows with the time. In: a backup's state and times. Out: a
 // floor in microseconds. ../../coordination/fencing/grant-gate.ts keeps tokens below that bound.
+//
+// Job ids, and tokens that were already over a day ahead in the backup, continue from the clock of the restoring node.
+// That clock must not have gone back between two restores, and no other clock may have been 23 hours ahead of it.
 
 import { traitsOf } from '../../base/service-traits.js'
 import { RESTORE_LEAD_MICROS } from '../../coordination/fencing/grant-gate.js'

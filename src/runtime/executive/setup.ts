@@ -193,7 +193,10 @@ export function ringIdFileName({ nodeId, legacyWire }: ExecutiveSetup): string {
   return legacyWire?.ringIdFile ?? `ringid_${nodeId}`
 }
 
-/** For a node without a state directory. */
+/**
+ * For a node without a state directory. The other nodes adopt a higher ring number permanently, which does no harm even
+ * if this clock is decades ahead.
+ */
 export function clockRingIdStore(): RingIdStore & { close(): void } {
   return { sequence: sequenceOfClock(), write() {}, close() {} }
 }
