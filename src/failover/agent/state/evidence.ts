@@ -1,4 +1,4 @@
-// Decides whether a component has stopped on this host: the rows of evidence in docs/reference/availability.md. In:
+// Decides whether a component has stopped on this host: the rows of evidence (spec: failover 3). In:
 // what is known of its workload, the result of its stop, and how its monitor has exited once all tracked processes
 // were gone. Out: stopped, running or unknown, with the evidence.
 

@@ -1,4 +1,4 @@
-// The state machine of one component on one host; docs/reference/availability.md has its table. In: the state, an event
+// The state machine of one component on one host; spec/failover.md has its table. In: the state, an event
 // and the configuration. Out: the next state, and what the driver must do. An event that does not apply changes
 // nothing. Must not know: processes, files, clocks, or whether the agent or the guard runs it.
 

@@ -1,4 +1,4 @@
-// The table of evidence in docs/reference/availability.md: which outcomes of a monitor mean "stopped".
+// The rows of evidence (spec: failover 3): which outcomes of a monitor mean "stopped".
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

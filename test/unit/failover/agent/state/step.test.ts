@@ -11,7 +11,7 @@ import {
 } from '../../../../../src/failover/agent/state/component-state.js'
 import { step } from '../../../../../src/failover/agent/state/step.js'
 
-const PAGE = new URL('../../../../../../docs/reference/availability.md', import.meta.url)
+const PAGE = new URL('../../../../../../spec/failover.md', import.meta.url)
 const BOTH = [false, true]
 const OUTCOMES = [0, 1, 7, 127, undefined]
 const FIELDS: Record<ComponentEvent['on'], Record<string, readonly unknown[]>> = {
@@ -77,7 +77,7 @@ function documentedTransitions(): string[] {
   )
 }
 
-it("the manual's table of component states lists exactly the transitions of the state machine", () => {
+it("the specification's table of component states lists exactly the transitions of the state machine", () => {
   const actual = new Set(MONITORS.flatMap(monitor => transitionsOf({ monitor, command: 'stop' })))
   assert.deepEqual(documentedTransitions().sort(), [...actual].sort())
 })
