@@ -62,6 +62,30 @@ const MOVE_RETRY_MS = 200
 /**
  * A handle of the availability manager, which fails services over between nodes. It has the queries and administrative
  * commands of `corosync-amf`. Get one from `cluster.availability()`.
+ *
+ * A name is a service (`web`), a unit (`web-n1`), a node (`n1`) or a distinguished name.
+ *
+ * **A command resolves when the cluster has accepted it, before the nodes have carried it out.** Its result is true if
+ * it was accepted, and false if there was nothing to do. To learn the outcome, wait for `settled`, and then call
+ * `state` or `check`.
+ *
+ * Calls can reject with these errors:
+ *
+ * | error | cause |
+ * |---|---|
+ * | {@link ClusterError} with `CS_ERR_BAD_OPERATION` | The manager has refused the command. The message says why. |
+ * | `CS_ERR_NOT_EXIST` | No model is loaded, or the name matches nothing that the call applies to. |
+ * | `CS_ERR_INVALID_PARAM` | The name is ambiguous. |
+ * | {@link NoQuorumError} | No majority was available in time. The call had no effect. |
+ * | {@link ResultUnknownError} | The command may have been accepted. Call `state` before you repeat a `swap`. |
+ *
+ * @example
+ * ```ts
+ * await using availability = await cluster.availability()
+ * await availability.lock('n1') // moves its services to other nodes
+ * const isSettled = await availability.settled('n1', { signal: AbortSignal.timeout(60_000) })
+ * if (!isSettled) console.log((await availability.explain('n1')).join('\n'))
+ * ```
  */
 export class Availability {
   readonly #service: AmfService
@@ -147,7 +171,18 @@ export class Availability {
     return this.#agent === undefined ? this.#service.load(model) : this.#agent.load(model)
   }
 
-  /** Returns the applications, and what runs on which node. */
+  /**
+   * Returns the applications, and what runs on which node. With `local`, it reads this node's copy of the state, which
+   * needs no majority and may be stale.
+   *
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * for (const { instances } of (await availability.state()).applications) {
+   *   for (const { name, active, standby } of instances) console.log(name, active, standby)
+   * }
+   * ```
+   */
   async state(options: ReadOptions = {}): Promise<AmfOverview> {
     checkOptions(options, { local: checkBoolean }, 'availability.state', this.#strictness)
     return overviewOfAmf((await this.#managed(options)).state)
@@ -165,7 +200,18 @@ export class Availability {
     return [...(explainAmf(state, dn) ?? []), ...runStateLines(new ManagerContext(catalog, state), dn)]
   }
 
-  /** Lists the problems of all services, or of one, with the commands that help. Rejects without quorum. */
+  /**
+   * Lists the problems of all services, or of one, with the commands that help. A service that is down is `critical`,
+   * and one without a standby is a `warning`.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. The state of the services is then unknown.
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * const { status, problems } = await availability.check('web')
+   * if (status !== 'ok') console.error(problems.flatMap(({ explanation }) => explanation).join('\n'))
+   * ```
+   */
   async check(service?: string): Promise<AvailabilityCheck> {
     if (service !== undefined) checkText('service', service)
     const { state, catalog } = await this.#managed()
@@ -173,7 +219,17 @@ export class Availability {
     return checkAmf(new ManagerContext(catalog, state), dn)
   }
 
-  /** Yields the current state, and then every change until this handle is closed. Throws if the node stops. */
+  /**
+   * Yields the current state, and then every change until this handle is closed. Throws if the node stops.
+   *
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * for await (const { nodes } of availability.changes()) {
+   *   console.log('lost:', nodes.filter(({ isLost }) => isLost).map(({ name }) => name))
+   * }
+   * ```
+   */
   async *changes(): AsyncGenerator<AmfOverview, void> {
     let before: AmfOverview | undefined
     for await (const { state } of managerChanges(this.#service, this.#closed.signal)) {
@@ -185,7 +241,11 @@ export class Availability {
   }
 
   /**
-   * Resolves with true when all pending actions on the entity have completed, or with false if the signal aborts first.
+   * Resolves with true when nothing in the entity's services is starting, stopping or being handed over. Resolves with
+   * false if the signal aborts first, or this handle closes; the command then stays in force.
+   *
+   * **True does not mean success**: a service that has failed to start is settled too. The call has no timeout of its
+   * own, so pass a signal.
    */
   async settled(typed: string, options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
     checkOptions(options, { signal: unchecked }, 'availability.settled', this.#strictness)
@@ -208,45 +268,111 @@ export class Availability {
     return { state: withMaskedReasons(state), catalog }
   }
 
-  /** Removes all work from the entity's units. Other units take over immediately. */
+  /**
+   * Takes a service, a unit or a node out of service until `unlock`. The work of a locked unit or node moves to other
+   * nodes. A locked service is active on no node. This is not a distributed lock; for that, use `cluster.lock`.
+   *
+   * Resolves with true when the lock is accepted, and with false if the entity was already locked. **Its components may
+   * still be running in both cases**, until `settled` resolves.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if one of its services is in maintenance mode, or
+   * after `lockInstantiation`.
+   */
   lock(name: string): Promise<boolean> {
     return this.#administer('lock', name)
   }
 
-  /** Undoes `lock` or `shutdown`: the entity's units may get work again. */
+  /**
+   * Undoes `lock` or `shutdown`: the entity's units may get work again. By default, work that has moved away does not
+   * return; `adjust` moves it back. Resolves with false if the entity was not locked.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` after `lockInstantiation`. Undo that first.
+   */
   unlock(name: string): Promise<boolean> {
     return this.#administer('unlock', name)
   }
 
-  /** Like `lock`, but the units finish their current work first. */
+  /**
+   * Like `lock`, but the units finish their current work first. Resolves with false if the entity was already locked or
+   * shutting down.
+   */
   shutdown(name: string): Promise<boolean> {
     return this.#administer('shutdown', name)
   }
 
-  /** Stops the components of a locked entity. */
+  /**
+   * Stops the components of a locked entity that still run, such as hot standbys. Resolves with false if that was
+   * already requested.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if the entity is not locked.
+   */
   lockInstantiation(name: string): Promise<boolean> {
     return this.#administer('lock-instantiation', name)
   }
 
-  /** Undoes `lockInstantiation`. The entity stays locked until `unlock`. */
+  /**
+   * Undoes `lockInstantiation`. The entity stays locked until `unlock`. The result is always true.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if `lockInstantiation` is not in force.
+   */
   unlockInstantiation(name: string): Promise<boolean> {
     return this.#administer('unlock-instantiation', name)
   }
 
-  /** Restarts the components of the entity. */
+  /**
+   * Restarts the running components of a service, a unit or a node, or one component, on the same node.
+   *
+   * Resolves with true when the restart is accepted, and never with false. The start can still fail afterwards.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if no such component is running, the service is
+   * in maintenance mode, or another node would block the start. Nothing is stopped then.
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * await availability.restart('web')
+   * await availability.settled('web', { signal: AbortSignal.timeout(60_000) })
+   * console.log((await availability.check('web')).status)
+   * ```
+   */
   restart(name: string): Promise<boolean> {
     return this.#administer('restart', name)
   }
 
   /**
-   * Re-enables an entity that was disabled after failures. After a failed cleanup, this confirms that the component has
-   * stopped. For a unit that has recovered by itself, it succeeds, and changes nothing.
+   * Re-enables an entity that was disabled after failures. The result is always true. For a unit that has recovered by
+   * itself, the call changes nothing.
+   *
+   * After a failed cleanup, this confirms that the component has stopped. **If it still runs, it can then run twice.**
+   * So `lock` its unit, stop the workload by hand, call `repair`, and then `unlock`.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if there is nothing to repair, or if the manager
+   * may have started the component there again.
    */
   repair(name: string): Promise<boolean> {
     return this.#administer('repaired', name)
   }
 
-  /** Swaps the roles of a service instance's active and standby units. `to`: the unit or node that becomes active. */
+  // Figures: MOVE_WAIT_MS
+  /**
+   * Moves a service to its standby (switchover), or to the unit or node `to`.
+   *
+   * Resolves with true when the move is accepted, and with false if `to` already has the service or is taking it over.
+   * The target can still fail to start, so read `state` after `settled` to see where the service runs.
+   *
+   * While another node is probing for a stray copy or stopping one, the call waits for at most 60 s. So do `restart`
+   * and `adjust`.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if the service is not active or is in maintenance
+   * mode, if the target is unknown or not ready, or if another node would block the start. Nothing is stopped then.
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * await availability.swap('web', { to: 'n2' })
+   * await availability.settled('web', { signal: AbortSignal.timeout(60_000) })
+   * const instances = (await availability.state()).applications.flatMap(({ instances }) => instances)
+   * console.log(instances.find(({ name }) => name === 'web')?.active) // ['web-n2'] if it has moved
+   * ```
+   */
   async swap(name: string, options: { readonly to?: string | undefined } = {}): Promise<boolean> {
     checkOptions(options, { to: checkText }, 'availability.swap', this.#strictness)
     const { to } = options
@@ -256,20 +382,40 @@ export class Availability {
     return resultOf(await this.#submitAfterProbes({ do: 'swap', name: dn, to }), `swap ${name}`)
   }
 
-  /** Moves the work of a service group to its preferred units, according to their ranks. */
+  /**
+   * Moves a service to its most preferred available node (failback). Resolves with true when that is accepted, even if
+   * the service is already there.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if the service is in maintenance mode, or another
+   * node would block the start. Nothing is stopped then.
+   */
   adjust(name: string): Promise<boolean> {
     return this.#administer('adjust', name)
   }
 
   /**
    * Begins maintenance mode for a service, by default for all: no node starts, stops or fences for it. Once `settled`
-   * resolves, its components outlive their agents. Resolves with false if the mode was already requested.
+   * resolves with true, its components outlive their agents. Resolves with false if the mode was already requested.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if the state is only in memory, or the service
+   * has a hot standby, or is starting or stopping. The message names any other reason.
+   * @example
+   * ```ts
+   * const availability = await cluster.availability({ node: 'n1' })
+   * await availability.beginMaintenance('web')
+   * // The service keeps running after this process has exited.
+   * if (await availability.settled('web', { signal: AbortSignal.timeout(60_000) })) await cluster.close()
+   * ```
    */
   beginMaintenance(name?: string): Promise<boolean> {
     return this.#setMaintenance(name, true)
   }
 
-  /** Ends maintenance mode. `settled` resolves when every node was probed, fenced or confirmed down. */
+  /**
+   * Ends maintenance mode for a service, by default for all. Resolves with false if the mode was off, or already
+   * ending. `settled` resolves when every node was probed, fenced or confirmed down. **A node with a fence agent is
+   * fenced if it stays absent.**
+   */
   endMaintenance(name?: string): Promise<boolean> {
     return this.#setMaintenance(name, false)
   }
@@ -284,8 +430,10 @@ export class Availability {
   }
 
   /**
-   * Confirms that a lost node is powered off or runs nothing, so that other nodes take over. If that is not true, its
-   * work runs twice. Resolves with false if the node was already known to be down.
+   * Confirms that a lost node is powered off or runs nothing, so that other nodes take over. **If that is not true, its
+   * work runs twice.** Resolves with false if the node was already known to be down.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_BAD_OPERATION` if the node's agent is running.
    */
   async confirmDown(typed: string): Promise<boolean> {
     checkText('name', typed)
@@ -295,15 +443,30 @@ export class Availability {
 
   /**
    * Replaces the cluster's model. Changed components are restarted, with those that depend on them. Resolves when the
-   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force. On a ring
-   * without authentication, it rejects until every agent has the model in its amf.conf, or has passed it itself.
+   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force. Unlike
+   * `corosync-amf load`, it does not try changed monitors and programs first.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_INVALID_PARAM` if the model is invalid, makes no choice of
+   * fencing, or changes a service in maintenance mode. On a ring without authentication, it also rejects until every
+   * agent has the model in its amf.conf, or has passed it itself.
+   * @example
+   * ```ts
+   * const availability = await cluster.availability()
+   * const { restarted, blockedBy } = await availability.previewModel('/etc/corosync/amf.conf')
+   * if (restarted.length === 0 && blockedBy === undefined) await availability.replaceModel('/etc/corosync/amf.conf')
+   * ```
    */
   replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)
     return this.#service.replace(loadAmfModel(model, this.#warn))
   }
 
-  /** Validates a model, and returns what `replaceModel` would do now. */
+  /**
+   * Validates a model, and returns what `replaceModel` would do now. It changes nothing.
+   *
+   * @throws {@link ClusterError} with the code `CS_ERR_INVALID_PARAM` if the model is invalid, or makes no choice of
+   * fencing.
+   */
   async previewModel(model: ModelSource): Promise<ModelPreview> {
     checkModel('model', model)
     const next = asReplicated(loadAmfModel(model, this.#warn))
@@ -312,7 +475,7 @@ export class Availability {
     return previewModel(new ManagerContext(catalog, state), next)
   }
 
-  /** Closes this handle, and stops the components that this process has started. */
+  /** Closes this handle, and stops the components that this process has started, except in maintenance mode. */
   async close(): Promise<void> {
     this.#closed.abort()
     await this.#agent?.close()
