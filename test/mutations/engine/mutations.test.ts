@@ -1,10 +1,8 @@
 // Every property can fail: for each there is a deliberately broken engine in which the simulator detects its violation.
-// The table is built from the files beside this one, and appears in docs/internals/verification.md.
+// table.ts collects the mutations from the files beside this one.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { set } from '../../support/mutants/edits.js'
 import { runMutant } from '../../support/mutants/mutant.js'
 import type { MutantFinding } from '../../support/mutants/mutant-worker.js'
@@ -13,7 +11,6 @@ import type { Mutation } from './mutation.js'
 import { SCENARIOS } from './scenarios.js'
 import { TABLE } from './table.js'
 
-const DOCUMENT = fileURLToPath(new URL('../../../../docs/internals/verification.md', import.meta.url))
 /** A mutant that runs for longer counts as hung. */
 const CPU_LIMIT_MS = 120_000
 /** The number of seeds that must violate a property, if `within` allows. */
@@ -109,14 +106,5 @@ describe('the simulator finds no violation in a correct engine', { concurrency: 
 describe('the table of engine mutations', () => {
   it('covers exactly the properties that the simulator checks', () => {
     assert.deepEqual([...new Set(TABLE.map(({ property }) => property))].sort(), [...PROPERTIES].sort())
-  })
-
-  it('matches the documentation', () => {
-    const rows = TABLE.map(({ property, words, on, within }) => `| ${property} | ${words} | ${on} | ${within} |`)
-    const document = readFileSync(DOCUMENT, 'utf8')
-    const head = '| property | the broken engine | scenario | seeds |\n|---|---|---|---|\n'
-    const start = document.indexOf(head) + head.length
-    assert.ok(start > head.length, 'the table is not there')
-    assert.equal(document.slice(start, document.indexOf('\n\n', start)), rows.join('\n'))
   })
 })

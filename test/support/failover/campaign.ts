@@ -1,7 +1,7 @@
 // Random faults (faults.ts) for Redis, PostgreSQL and the session servers with a floating address, on several clusters
 // of real daemons at once. It fails if two hosts ever have a part of the service, if the service does not return
-// without an operator, if a harmless fault interrupts it, or if a session loses a step. Needs root, loop devices and
-// PostgreSQL.
+// without an operator, if a harmless fault interrupts it, or if a session loses a step. Needs root, loop devices,
+// curl, kmod and PostgreSQL.
 // Arguments: the number of faults (200), or `each` to spread one of each kind over the clusters; the seed (1); and
 // patterns for the titles of the clusters and the names of the faults.
 

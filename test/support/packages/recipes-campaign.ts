@@ -1,6 +1,6 @@
 // `npm run campaign recipes`: checks the files in examples/containers with the tools that read them. A real Kubernetes
 // API server, in a network namespace, validates the manifests; no pod runs. Those of corosync-node are then replayed
-// in namespaces. It needs root, and TOOLS on the PATH.
+// in namespaces, without published ports or an enforced memory limit. It needs root, and TOOLS on the PATH.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

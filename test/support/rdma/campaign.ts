@@ -1,5 +1,6 @@
 // `npm run campaign iba`: rings with transport iba on software RoCE in qemu guests. It prints one row for each ring.
 // Rings with C daemons need COROSYNC_LEGACY_14 and COROSYNC_LEGACY_24, built with RDMA, and are otherwise skipped.
+// It needs Debian's qemu-system-x86 and ibverbs-providers.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'

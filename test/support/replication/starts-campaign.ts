@@ -1,6 +1,7 @@
 // `npm run campaign starts`: starts three real durable replicas in a random order, under writes and pauses of their
 // threads. After each round they must be ready, and have equal states with every acknowledged write. The seed
 // determines the plans, but not the timing of threads and disks, so a failure may need many rounds to repeat.
+// It needs the addresses 127.0.0.2 and 127.0.0.3.
 
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,6 +1,6 @@
 // `npm run campaign windows NODE_EXE`: an embedded node on the Node.js of Windows, under wine, in a cluster with two
 // Linux nodes. It needs root, and Debian's wine and wine64. Wine has the API of Windows, but neither NTFS nor its
-// network stack.
+// network stack. `micromamba create -p DIR --platform win-64 -c conda-forge nodejs` fetches node.exe.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

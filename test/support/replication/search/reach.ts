@@ -1,5 +1,5 @@
-// The rules whose mutants the search finds, and where it looks for each. docs/internals/verification.md lists the rules
-// that are beyond it.
+// The rules whose mutants the search finds, and where it looks for each. The last lines of
+// `npm run campaign elections -- --rules` list the rules that are beyond it.
 
 import type { Start } from './moves.js'
 import type { Bounds } from './systematic.js'
