@@ -1,6 +1,13 @@
 // Bundles src/ into the code that is shipped, with Rolldown. The library and the programs share CommonJS chunks, which
 // Jest and V8's code cache accept. They keep their names and line breaks, because applications' stack traces show them.
-// docs/internals/architecture.md gives the reason for each plugin.
+//
+// Most steps here and in bin/start.cjs shorten the start of a program. Without them, it needs this much more CPU:
+//
+// - The code cache: 50 % for the daemon on Node.js 20. `module.enableCompileCache` instead costs corosync-node 14 %.
+// - Separate chunks for tools, which load modules of Node.js at first use: 25 % for `corosync-services get`.
+// - Compiling each chunk at its first use: over 10 % for corosync-node.
+// - Compressed source maps, read at the first stack trace: 7 %, and the package would grow by 3 MB.
+// - Exports as values instead of getters: 4 to 7 %.
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, join, relative, sep } from 'node:path'

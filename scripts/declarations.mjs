@@ -1,4 +1,5 @@
-// Collects the type declarations that a package ships.
+// Collects the type declarations that a package ships: only those that its entry points need, or the client archive
+// would exceed 1 MB. They are CommonJS, because TypeScript before 5.8 would otherwise refuse `require`.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,5 +1,5 @@
 // A UDP socket of the portable engine: node:dgram behind the synchronous interface of the native socket. In: options,
-// datagrams to send. Out: a bounded queue of received datagrams. docs/reference/platforms.md has the rules of each
+// datagrams to send. Out: a bounded queue of received datagrams. docs/internals/runtime.md has the rules of each
 // kernel.
 
 import type { RemoteInfo, Socket } from 'node:dgram'
