@@ -1,4 +1,4 @@
-// A program that relies on the defaults of the previous release is upgraded with only the lines of the changelog's table.
+// A program that relies on the defaults of the previous release is upgraded with only the lines of the changelog.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -36,7 +36,7 @@ export interface PendingRegistration {
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_SYNC_TIMEOUT_MS = 30_000
 
-const ALL_FLAGS =
+export const DEVICE_FLAGS =
   NodeFlag.QDEVICE_REGISTERED | NodeFlag.QDEVICE_ALIVE | NodeFlag.QDEVICE_CAST_VOTE | NodeFlag.QDEVICE_MASTER_WINS
 
 export class Device {
@@ -110,7 +110,7 @@ export class Device {
     this.#stopWaiting()
     // Daemons before corosync 3.2.0 log a warning for this message, so it is sent only if there is something to clear.
     if (this.#host.state.us.extraInfo.length > 0) this.setExtraInfo(NO_EXTRA_INFO)
-    this.#host.state.setFlag(ALL_FLAGS, false)
+    this.#host.state.setFlag(DEVICE_FLAGS, false)
     this.#host.sendNodeInfo()
     this.#host.sendRegistration(false, name)
     return CsError.OK

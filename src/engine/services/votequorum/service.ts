@@ -38,7 +38,7 @@ import type { RingIdentity } from '../../totem/types.js'
 import type { LiveMap } from '../cmap/live-map.js'
 import { refused } from '../quorum/provider.js'
 import type { RingHandler, RingPort, Service } from '../types.js'
-import { Device } from './device.js'
+import { DEVICE_FLAGS, Device } from './device.js'
 import { VotequorumLibrary } from './library.js'
 import { RuntimeKeys } from './runtime-keys.js'
 import {
@@ -454,6 +454,10 @@ export class VotequorumService implements Service {
       if (node.extraInfo.length > 0 && (info.flags & NodeFlag.QDEVICE_EXTRA_INFO) === 0) {
         this.#extraInfo(node.nodeId, NO_EXTRA_INFO)
       }
+    } else if (((info.flags ^ us.flags) & DEVICE_FLAGS) !== 0) {
+      // The others now have outdated flags, perhaps for good. For example, 1 queues "no vote", a new ring forms, and
+      // its device casts the vote during the synchronisation. That message overtakes the queued one.
+      this.sendNodeInfo()
     }
     node.state = leaving ? NodeState.LEAVING : NodeState.MEMBER
     if (!state.quorate && memberQuorate) {

@@ -196,6 +196,24 @@ describe('a quorum device poll while other nodes are still synchronising', () =>
     assert.equal(cluster.status(1), '3/2/2 Q')
     assert.equal(info(programs[1]!, 1).getUint32(52, true) & InfoFlag.QDEVICE_CAST_VOTE, 0)
   })
+
+  for (const value of [0, 1]) {
+    it(`is not undone by an earlier poll whose message was still queued, for the vote ${value}`, () => {
+      const cluster = new VoteCluster({ nodes: [1, 2], quorum: DEVICE })
+      cluster.startAll()
+      const client = cluster.program(1)
+      ask(client, VotequorumRequest.qdeviceRegister, { name })
+      cluster.rest()
+      const poll = (value: number) =>
+        ask(client, VotequorumRequest.qdevicePoll, { name, value, ring: cluster.service(1).ring })
+      poll(1 - value)
+      cluster.rings([1, 2])
+      poll(value)
+      cluster.rest()
+      const flags = info(cluster.program(2), 1).getUint32(52, true)
+      assert.equal(flags & InfoFlag.QDEVICE_CAST_VOTE, value * InfoFlag.QDEVICE_CAST_VOTE)
+    })
+  }
 })
 
 describe('clients that track votequorum', () => {
