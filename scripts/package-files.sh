@@ -102,7 +102,8 @@ stage_documents() {
   cp -r docs/* "$documents/"
   find "$documents" -name '*.md' -exec sed -Ei 's#\]\(\.\./((\.\./)*spec/)#](\1#g' {} +
   cp -r spec "$documents/"
-  sed -Ei 's#\]\(\.\./docs/#](../#g; s#\]\(\.\./conf/#](../examples/#g' "$documents"/spec/*.md
+  sed -Ei 's#\]\(\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g
+    s#\]\(\.\./docs/#](../#g; s#\]\(\.\./conf/#](../examples/#g' "$documents"/spec/*.md
   mv "$documents/README.md" "$documents/index.md"
   cp README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
   # The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
@@ -124,6 +125,11 @@ stage_services() {
   for path in packaging/*.default; do
     install -D -m 644 "$path" "$root$initconfigdir/$(basename "$path" .default)"
   done
+  # corosync-notifyd has two files of options, unless both would have the same path.
+  if [ "$initconfigdir" = "$sysconfdir/sysconfig" ]; then
+    sed -i '\|/etc/sysconfig/|d' "$root$systemddir/corosync-notifyd.service" "$root$initconfigdir/corosync-notifyd"
+    sed -i '\|^\.It Pa /etc/sysconfig/|,+1d' "$root$mandir/man8/corosync-notifyd.8"
+  fi
   if [ -z "$initddir" ]; then
     sed -i 's|, and by /etc/init.d/corosync||; /^# yes: the init script/,/^$/d' "$root$initconfigdir/corosync"
   else
@@ -145,6 +151,7 @@ relocate() {
     /etc/corosync "$sysconfdir/corosync"
     /etc/ais "$sysconfdir/ais"
     /etc/default/corosync "$initconfigdir/corosync"
+    /etc/sysconfig/corosync "$sysconfdir/sysconfig/corosync"
     /etc/init.d/corosync "${initddir:-/etc/init.d}/corosync"
     /lib/systemd/system/corosync "$systemddir/corosync"
     /var/lib/corosync "$localstatedir/lib/corosync"

@@ -1,11 +1,13 @@
 // Copies a staged tree into place for `make install`, and removes it for `make uninstall`.
-// usage: node scripts/package-install.mjs install DESTDIR PROGRAMDIR TREE CONFIGURATION_FILE...
+// usage: node scripts/package-install.mjs install DESTDIR PROGRAMDIR TREE [--if-free=PATH:...]... SETTINGS_FILE...
 //        node scripts/package-install.mjs uninstall DESTDIR PROGRAMDIR
 // A file is ours while it has the content that PROGRAMDIR/installed.json records. No other file is replaced or removed.
+// The staged files of an --if-free set are left out if another file is at any path of that set.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import fs from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
+import { parseArgs } from 'node:util'
 
 /**
  * Paths are without DESTDIR. A file has two digests while an installation replaces it.
@@ -13,7 +15,12 @@ import { dirname, join } from 'node:path'
  */
 
 const CONFLICTS_SHOWN = 5
-const [command, destdir = '', programdir = '', tree = '', ...configuration] = process.argv.slice(2)
+const { values, positionals } = parseArgs({
+  options: { 'if-free': { type: 'string', multiple: true } },
+  allowPositionals: true,
+})
+const [command, destdir = '', programdir = '', tree = '', ...configuration] = positionals
+const optionalSets = (values['if-free'] ?? []).map(paths => paths.split(':'))
 const manifestPath = join(programdir, 'installed.json')
 /** bin/compile.cjs fills this folder after the installation. */
 const codeCache = join(programdir, 'dist', 'programs')
@@ -127,11 +134,28 @@ function stagedIn(directory) {
   })
 }
 
+/**
+ * Drops the optional files whose names are not free. A file that is in several sets stays if one of them is free.
+ * @type {(paths: string[], manifest: Manifest) => string[]}
+ */
+function withoutTakenNames(paths, manifest) {
+  const free = optionalSets.filter(set => !set.some(path => isForeign(path, manifest)))
+  const dropped = new Set(optionalSets.flat().filter(path => !free.flat().includes(path)))
+  for (const set of optionalSets) {
+    const taken = set.find(path => isForeign(path, manifest))
+    const names = set.filter(path => dropped.has(path) && paths.includes(path)).map(path => basename(path))
+    if (taken !== undefined && names.length > 0)
+      say(`left out ${names.join(', ')}, because ${installed(taken)} is not ours; use pkg-config for our libraries`)
+  }
+  return paths.filter(path => !dropped.has(path))
+}
+
 function install() {
   const old = readManifest() ?? { files: {}, directories: [] }
   const staged = stagedIn('/')
   const directories = staged.filter(each => each.isDirectory).map(each => each.path)
-  const all = staged.filter(each => !each.isDirectory).map(each => each.path)
+  const stagedFiles = staged.filter(each => !each.isDirectory).map(each => each.path)
+  const all = withoutTakenNames(stagedFiles, old)
   const foreign = all.filter(path => isForeign(path, old))
   refuseIfPackaged()
   refuseConflicts(foreign.filter(path => !configuration.includes(path)))

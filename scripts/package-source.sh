@@ -31,6 +31,31 @@ fetch_dependencies() (
   npm install --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error
 )
 
+# The libraries that programs for corosync 1.x can use with no other flag than -lNAME.
+STANDARD_LIBRARIES=(cpg sam)
+
+# A program that links through these names records our soname, so no soname of C corosync is on the loader's path.
+stage_standard_names() {
+  local library
+  ln -s "../$name/corosync/corotypes.h" "$root$includedir/corosync/"
+  for library in "${STANDARD_LIBRARIES[@]}"; do
+    ln -s "../$name/corosync/$library.h" "$root$includedir/corosync/"
+    ln -s "$name/lib$name-$library.so.1" "$root$libdir/"
+    ln -s "lib$name-$library.so.1" "$root$libdir/lib$library.so"
+  done
+}
+
+# Prints the paths that must all be free for the standard names of one library. Our header does not work with the
+# library of C corosync, nor its header with ours. Compilers search both of the folders below, and would mix the two.
+standard_paths() {
+  local paths=("$includedir/corosync/$1.h" "$includedir/corosync/corotypes.h" "$libdir/lib$1.so") IFS=:
+  case $includedir in
+    /usr/include) paths+=(/usr/local/include/corosync/corotypes.h) ;;
+    /usr/local/include) paths+=(/usr/include/corosync/corotypes.h) ;;
+  esac
+  echo "${paths[*]}"
+}
+
 build() {
   local state root cpu run_path=yes dependencies=. advice='the first build downloads packages with npm'
   state=$(state_of_sources)
@@ -50,8 +75,11 @@ build() {
     # A cross compiler's own folder is a standard one of the target.
     if is_system_libdir || [ "$libdir" = "/usr/lib/$($CC -dumpmachine)" ]; then run_path=no; fi
     MAKEFLAGS='' stage_libraries BUILD=../build/c WARNINGS="$WARNINGS" RUN_PATH=$run_path
+    stage_standard_names
     enable_coordination_server
   fi
+  # The installation guide of corosync 1.x writes the options of corosync-notifyd there, which Debian lacks.
+  mkdir -p "$root$sysconfdir/sysconfig"
   finish_tree
   echo "$state" >build/staged
 }
@@ -92,13 +120,14 @@ is_new_host() {
 }
 
 install_files() {
-  local configuration=$sysconfdir/corosync/corosync.conf is_new=false has_old_defaults=false
+  local configuration=$sysconfdir/corosync/corosync.conf is_new=false has_old_defaults=false library optional=()
   local settings=("$sysconfdir/logrotate.d/corosync" "$initconfigdir"/corosync{,-notifyd})
   [ -z "$initddir" ] || settings+=("$initddir"/corosync{,-notifyd})
+  for library in "${STANDARD_LIBRARIES[@]}"; do optional+=("--if-free=$(standard_paths "$library")"); done
   if is_new_host; then is_new=true; fi
   # The releases that encrypt by default have this file.
   $is_new || [ -e "$programdir/may-restart" ] || has_old_defaults=true
-  node scripts/package-install.mjs install "$destdir" "$programdir" build/root "${settings[@]}"
+  node scripts/package-install.mjs install "$destdir" "$programdir" build/root "${optional[@]}" "${settings[@]}"
   if $is_new; then
     install -m 644 "build/root$programdir/conf/corosync.conf.example.one-node" "$destdir$configuration"
     echo "$name: created $destdir$configuration, for a cluster of one node"

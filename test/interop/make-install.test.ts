@@ -49,6 +49,9 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
   const directories = `--prefix ${prefix} --sysconfdir=${sysconfdir} --localstatedir=${localstatedir}`
   const configure = `./configure ${directories} --libdir='\${prefix}/lib64' NODE='${process.execPath}'`
 
+  /** What the compiler and the loader do by themselves for the prefix /usr. */
+  const plainFlags = `-I${prefix}/include -L${libdir} -Wl,-rpath,${libdir}`
+
   function run(command: string): { status: number | null; output: string } {
     const { status, stdout } = spawnSync('sh', ['-c', `umask 077; exec 2>&1; ${command}`], { cwd: source })
     return { status, output: String(stdout) }
@@ -146,6 +149,10 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     assert.ok(unit.includes(`\nEnvironmentFile=-${defaults}\n`))
     assert.ok(unit.includes(`\nExecStart=${prefix}/sbin/corosync -f`))
     assert.doesNotMatch(unit, /^StateDirectory/m)
+    assert.deepEqual(
+      textOf(`${prefix}/lib/systemd/system/corosync-notifyd.service`).match(/(?<=^EnvironmentFile=-).*/gm),
+      [`${defaults}-notifyd`, `${sysconfdir}/sysconfig/corosync-notifyd`],
+    )
   })
 
   it('builds a V8 code cache that is valid for the programs after their default paths are replaced', () => {
@@ -176,10 +183,47 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     const flags = `$(PKG_CONFIG_PATH=${libdir}/pkgconfig pkg-config --cflags --libs corosync-ts-cpg)`
     succeeds(`cc -o ../chat ${prefix}/share/doc/corosync-ts/examples/c/chat.c ${flags}`)
     assert.match(succeeds(`echo hello | COROSYNC_IPC_PREFIX=${env.COROSYNC_IPC_PREFIX} ../chat`), /^node 1.*: hello$/m)
+    succeeds(`cc -o ../chat examples/c/chat.c ${plainFlags} -lcpg`)
+    assert.match(succeeds(`echo again | COROSYNC_IPC_PREFIX=${env.COROSYNC_IPC_PREFIX} ../chat`), /^node 1.*: again$/m)
     const amfFlags = succeeds(`PKG_CONFIG_PATH=${libdir}/pkgconfig pkg-config --libs libSaAmf`)
     assert.ok(amfFlags.includes(`-Wl,-rpath,${libdir}`), amfFlags)
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
+  })
+
+  it('provides <corosync/sam.h> and -lsam, but no soname of C corosync, even after ldconfig', () => {
+    succeeds(`cc -o ../supervised examples/c/supervised.c ${plainFlags} -lsam`)
+    assert.match(succeeds('../supervised'), /^instance 2/m)
+    const names = fs.readdirSync(libdir)
+    succeeds(`PATH=$PATH:/sbin ldconfig -n ${libdir}`)
+    assert.deepEqual(fs.readdirSync(libdir), names)
+    const standard = names.filter(name => /^lib(cpg|sam|cfg|cmap|confdb|(vote)?quorum|corosync_common)\./.test(name))
+    assert.deepEqual(standard.sort(), ['libcpg.so', 'libsam.so'])
+  })
+
+  it('leaves the standard names of a library out if one of them is taken, and never touches that file', () => {
+    const [cpg, sam] = ['cpg', 'sam'].map(name => [`${prefix}/include/corosync/${name}.h`, `${libdir}/lib${name}.so`])
+    const types = `${prefix}/include/corosync/corotypes.h`
+    const destdir = join(folder, 'taken')
+    const links = () =>
+      [...cpg!, ...sam!, types].filter(path =>
+        fs.lstatSync(destdir + path, { throwIfNoEntry: false })?.isSymbolicLink(),
+      )
+    const take = (path: string) => {
+      fs.mkdirSync(dirname(destdir + path), { recursive: true })
+      fs.rmSync(destdir + path, { force: true })
+      fs.writeFileSync(destdir + path, 'of C corosync')
+    }
+    take(cpg![1]!)
+    assert.match(succeeds(`make install DESTDIR=${destdir}`), /left out cpg\.h, libcpg\.so, because \S+libcpg\.so is/)
+    assert.deepEqual(links(), [...sam!, types])
+    // A package of the distribution overwrites our link.
+    take(types)
+    succeeds(`make install DESTDIR=${destdir}`)
+    assert.deepEqual(links(), [])
+    assert.ok(fs.existsSync(`${destdir}${libdir}/libcorosync-ts-sam.so.1`), 'programs that were linked still run')
+    succeeds(`make uninstall DESTDIR=${destdir}`)
+    assert.deepEqual(filesIn(destdir + prefix).map(textOf), ['of C corosync', 'of C corosync'])
   })
 
   it('prints the line that keeps a cluster unencrypted when it replaces a release with that default', t => {

@@ -94,7 +94,8 @@ describe('the RPM package', { skip: interopSkip() }, () => {
     for (const unit of ['corosync', 'corosync-notifyd', 'corosync-services']) {
       const path = `/usr/lib/systemd/system/${unit}.service`
       assert.equal(await copy.succeeds('systemd-analyze', 'verify', '--man=no', path), '')
-      assert.match(await copy.succeeds('cat', path), /^EnvironmentFile=-\/etc\/sysconfig\/corosync/m)
+      const files = (await copy.succeeds('cat', path)).match(/^EnvironmentFile=.*/gm)
+      assert.match(`${files}`, /^EnvironmentFile=-\/etc\/sysconfig\/corosync(-notifyd)?$/)
     }
   })
 
