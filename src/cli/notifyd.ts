@@ -24,6 +24,8 @@ const END_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
 const LAST_WORDS_MS = 3000
 /** The timeout for looking up a node's name. After it, the notification uses the address. */
 const NAME_MS = 2000
+/** The community that the installation guide of corosync 1.x configures. The C tool sends an empty one. */
+const DEFAULT_COMMUNITY = 'public'
 
 const USAGE = `usage:
         -c     : SNMP Community name.
@@ -64,7 +66,7 @@ export async function notifyd(args: readonly string[], terminal: Terminal): Prom
     dbus: given.has('d'),
     snmp: given.has('s') || given.has('m'),
     manager: given.get('m') ?? 'localhost',
-    community: given.get('c') ?? '',
+    community: given.get('c') ?? DEFAULT_COMMUNITY,
     lookUpNames: !given.has('n'),
   }
   const log = new NotifydLog(wishes.print ? line => terminal.err(line) : undefined)

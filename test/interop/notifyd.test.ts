@@ -10,6 +10,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { DbusSignals } from '../../src/cli/notifyd/dbus-signals.js'
 import { NotifydLog } from '../../src/cli/notifyd/log.js'
+import { CLIENT_TRAPS_MAX } from '../../src/cli/notifyd/snmp-traps.js'
 import { UnixReceiver } from '../support/daemon/unix-receiver.js'
 import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
@@ -29,7 +30,7 @@ const PROCESS_NAME = 'corosync-notify'
 interface Notification {
   readonly line: string
   readonly signal: string
-  readonly trap?: string
+  readonly trap: string
 }
 
 const SELF = 'node1[1]'
@@ -59,11 +60,11 @@ function link(number: number, peer: number, state: 'operational' | 'disconnected
   }
 }
 
-/** A client connection event, which has no trap. */
 function program(name: string, state: 'connected to' | 'disconnected from'): Notification {
   return {
     line: `${SELF} ${name} is now ${state} corosync`,
     signal: `ConnectionStateChange node1 1 ${name} ${state.split(' ')[0]}`,
+    trap: `AppStatus NodeName=node1 NodeID=1 AppName=${name} AppStatus=${state.split(' ')[0]}`,
   }
 }
 
@@ -72,7 +73,7 @@ function program(name: string, state: 'connected to' | 'disconnected from'): Not
  * first.
  */
 function comparable(texts: readonly string[]): string[] {
-  return texts.map(text => text.replace(/ 0x[0-9a-f]+\.\d+\./, ' ')).filter(text => !text.includes(PROCESS_NAME))
+  return texts.map(text => text.replace(/(?<=[ =])0x[0-9a-f]+\.\d+\./, '')).filter(text => !text.includes(PROCESS_NAME))
 }
 
 for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
@@ -96,7 +97,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
         const lines = running[which]?.stderr.matchAll(/^\[notice\] (.*)$/gm) ?? []
         found[`${which}, lines`] = comparable([...lines].map(match => match[1]!))
         found[`${which}, signals`] = comparable(signals[i] ?? [])
-        found[`${which}, traps`] = manager.traps(which)
+        found[`${which}, traps`] = comparable(manager.traps(which))
       }
       return found
     }
@@ -108,7 +109,10 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
       for (const which of Object.keys(PROGRAMS)) {
         wanted[`${which}, lines`] = told.map(({ line }) => line)
         wanted[`${which}, signals`] = told.map(({ signal }) => signal)
-        wanted[`${which}, traps`] = told.flatMap(({ trap }) => trap ?? [])
+        wanted[`${which}, traps`] = told
+          .map(({ trap }) => trap)
+          // The C program sends no traps about clients.
+          .filter(trap => which === 'ours' || !trap.startsWith('AppStatus'))
       }
       await until('events', EVENT_MS, () => {
         const now = seen()
@@ -205,6 +209,39 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
     })
   })
 }
+
+describe('corosync-notifyd -s without other options', { skip: interopSkip() }, () => {
+  let cluster: ServiceCluster
+  let manager: TrapManager
+  let notifier: HostProcess
+  const traps = (pattern: RegExp) => manager.traps('public').filter(trap => pattern.test(trap))
+  const arrives = (pattern: RegExp) => until(`a trap ${pattern}`, EVENT_MS, () => traps(pattern)[0])
+
+  before(async () => {
+    cluster = await ServiceCluster.form(['ours', 'ours'])
+    const host = cluster.host(1)
+    manager = await TrapManager.start((...program) => host.spawn(...program), host.directory)
+    notifier = host.spawn(process.execPath, [OURS, '-f', '-o', '-s'])
+    await arrives(/QuorumStatus=quorate/)
+  })
+  after(() => cluster?.down())
+
+  it('sends traps for a tool that connects and disconnects, and none for itself', async () => {
+    assert.equal((await cluster.host(1).run(process.execPath, [OURS.replace(/notifyd$/, 'objctl')])).code, 0)
+    await arrives(/AppName=\S+corosync-objctl AppStatus=connected/)
+    await arrives(/AppName=\S+corosync-objctl AppStatus=disconnected/)
+    assert.deepEqual(traps(new RegExp(PROCESS_NAME)), [])
+  })
+
+  it('limits the traps for a flood of clients, and still reports a node that leaves', async () => {
+    const flood = `for i in $(seq ${CLIENT_TRAPS_MAX}); do corosync-cmapctl -g totem.version; done`
+    assert.equal((await cluster.host(1).run('sh', ['-ec', flood], 2 * EVENT_MS)).code, 0)
+    await until('a warning', EVENT_MS, () => notifier.stderr.includes('[warning] Dropped an SNMP trap') || undefined)
+    await cluster.stop(2)
+    await arrives(/NodeID=2 .*NodeStatus=left/)
+    assert.equal(traps(/^AppStatus/).length, CLIENT_TRAPS_MAX)
+  })
+})
 
 it('our SNMP MIB passes smilint', { skip: interopSkip() }, () => {
   const env = { ...process.env, SMIPATH: STANDARD_MIBS }

@@ -14,6 +14,7 @@ export type ClusterEvent =
       readonly type: 'program'
       readonly node: NamedNode
       readonly program: string
+      readonly pid: number
       readonly state: 'connected' | 'disconnected'
     }
   | {

@@ -3,6 +3,7 @@
 
 import { createRequire } from 'node:module'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { RateLimitedLog } from '../../base/log-rate-limit.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { ClusterEvent, WayOut } from './events.js'
 import type { NotifydLog } from './log.js'
@@ -11,6 +12,12 @@ const ENTERPRISE = '1.3.6.1.4.1.35488'
 const TRAP_PORT = 162
 /** How long `close` waits for a lookup of the manager's name. */
 const CLOSE_MS = 2000
+/**
+ * The most traps about clients in one window. Without a limit, a client that reconnects in a loop, or a trap handler
+ * that runs a corosync tool, could make the manager lose the traps about nodes and quorum.
+ */
+export const CLIENT_TRAPS_MAX = 100
+export const CLIENT_TRAPS_WINDOW_MS = 60_000
 
 /** BER type tags. */
 const SnmpType = { INTEGER: 0x02, OCTET_STRING: 0x04, GAUGE32: 0x42 } as const
@@ -22,6 +29,8 @@ const NODE_STATUS = 3
 const NODE_ADDRESS = 4
 const LOCAL_NODE_ID = 5
 const QUORUM_STATUS = 21
+const APP_NAME = 40
+const APP_STATUS = 41
 const LINK_NUMBER = 60
 const LINK_STATUS = 61
 
@@ -36,8 +45,7 @@ export interface Trap {
   readonly bindings: readonly Binding[]
 }
 
-/** Returns undefined for client connection events: the MIB defines that trap, but the C tool never sends it. */
-export function trapOf(event: ClusterEvent): Trap | undefined {
+export function trapOf(event: ClusterEvent): Trap {
   const { id, name } = event.node
   switch (event.type) {
     case 'member':
@@ -51,7 +59,13 @@ export function trapOf(event: ClusterEvent): Trap | undefined {
     case 'quorum':
       return trap(2, text(NODE_NAME, name), count(NODE_ID, id), text(QUORUM_STATUS, event.state))
     case 'program':
-      return undefined
+      return trap(
+        3,
+        text(NODE_NAME, name),
+        count(NODE_ID, id),
+        text(APP_NAME, event.program),
+        text(APP_STATUS, event.state),
+      )
     case 'link':
       return trap(
         4,
@@ -125,6 +139,9 @@ export class SnmpTraps implements WayOut {
   readonly #log: NotifydLog
   readonly #lookUp: typeof addressesOfName
   readonly #closed = new AbortController()
+  readonly #dropLog: RateLimitedLog
+  #windowEndMs = 0
+  #clientTraps = 0
   #session: Promise<Session> | undefined
   #last = Promise.resolve()
 
@@ -133,11 +150,17 @@ export class SnmpTraps implements WayOut {
     this.#community = community
     this.#log = log
     this.#lookUp = lookUp
+    this.#dropLog = new RateLimitedLog(
+      (level, _, line) => log.say(level, line),
+      'warning',
+      'MAIN',
+      CLIENT_TRAPS_WINDOW_MS,
+    )
   }
 
   send(event: ClusterEvent): void {
+    if (event.type === 'program' && (event.pid === process.pid || !this.#admitClientTrap())) return
     const trap = trapOf(event)
-    if (trap === undefined) return
     // Like the C tool, send seconds since 1970 instead of the standard hundredths of a second since startup.
     const upTime = Math.floor(Date.now() / 1000) >>> 0
     const session = this.#connect()
@@ -155,6 +178,20 @@ export class SnmpTraps implements WayOut {
     await this.#last
     clearTimeout(timer)
     await this.#session?.then(session => session.close())
+  }
+
+  #admitClientTrap(): boolean {
+    const now = performance.now()
+    if (now >= this.#windowEndMs) {
+      this.#windowEndMs = now + CLIENT_TRAPS_WINDOW_MS
+      this.#clientTraps = 0
+    }
+    if (++this.#clientTraps <= CLIENT_TRAPS_MAX) return true
+    if (this.#dropLog.ready(now)) {
+      const limit = `${CLIENT_TRAPS_MAX} in ${CLIENT_TRAPS_WINDOW_MS / 1000} s`
+      this.#dropLog.write(now, `Dropped an SNMP trap about a client connection: the limit is ${limit}.`)
+    }
+    return false
   }
 
   /** Opens the session once, so that traps sent during the lookup of the manager's name share that lookup. */

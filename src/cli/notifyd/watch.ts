@@ -131,6 +131,7 @@ export class ClusterWatch {
       type: 'program',
       node: this.#self,
       program: `${connection}.${pid}.${after.value}`,
+      pid: Number(pid),
       state: event === 'add' ? 'connected' : 'disconnected',
     })
   }

@@ -8,7 +8,12 @@ import { fileURLToPath } from 'node:url'
 import { signalOf } from '../../../../src/cli/notifyd/dbus-signals.js'
 import { type ClusterEvent, eventLine } from '../../../../src/cli/notifyd/events.js'
 import { NotifydLog } from '../../../../src/cli/notifyd/log.js'
-import { readManager, SnmpTraps } from '../../../../src/cli/notifyd/snmp-traps.js'
+import {
+  CLIENT_TRAPS_MAX,
+  CLIENT_TRAPS_WINDOW_MS,
+  readManager,
+  SnmpTraps,
+} from '../../../../src/cli/notifyd/snmp-traps.js'
 import { readCapture } from '../../../support/captures/pcap.js'
 
 const node = { id: 1, name: 'node1' }
@@ -26,7 +31,13 @@ const link = (number: number, state: 'operational' | 'disconnected'): ClusterEve
   link: number,
   state,
 })
-const program: ClusterEvent = { type: 'program', node, program: '0x1.7.cpgtool', state: 'connected' }
+const program: ClusterEvent = {
+  type: 'program',
+  node,
+  program: '0x1.7.cpgtool',
+  pid: process.pid + 1,
+  state: 'connected',
+}
 
 describe('corosync-notifyd formats a cluster event', () => {
   const forms: readonly [ClusterEvent, string, string, readonly (string | number)[]][] = [
@@ -118,9 +129,37 @@ describe('the SNMP traps of corosync-notifyd', () => {
     assert.deepEqual(received.map(comparable), recorded)
   })
 
-  it('have an empty community by default, and are not sent for client connection events', async () => {
-    await traps('', 'manager.test', [program, quorum('quorate')], 1)
+  it('can have an empty community', async () => {
+    await traps('', 'manager.test', [quorum('quorate')], 1)
     assert.equal(comparable(received[0]!)[0], '0201010400a7')
+  })
+
+  it('report the connections of clients, but not those of corosync-notifyd itself', async () => {
+    await traps('public', '127.0.0.1', [{ ...program, pid: process.pid, program: 'itself' }, program], 1)
+    assert.match(received[0]!.toString('latin1'), /node1.*0x1\.7\.cpgtool.*connected$/s)
+  })
+
+  it('about clients are limited in each window, with one warning, and other traps are not', async t => {
+    let now = 0
+    t.mock.method(performance, 'now', () => now)
+    received.length = 0
+    const way = new SnmpTraps({ host: '127.0.0.1', port: manager.address().port }, 'public', log)
+    t.after(() => way.close())
+    for (let count = 1; count <= CLIENT_TRAPS_MAX; count++) {
+      way.send(program)
+      await arrived(count)
+    }
+    now = CLIENT_TRAPS_WINDOW_MS - 1
+    for (let count = 0; count < 1000; count++) way.send(program)
+    way.send(quorum('quorate'))
+    now = CLIENT_TRAPS_WINDOW_MS
+    way.send({ ...program, state: 'disconnected' })
+    await arrived(CLIENT_TRAPS_MAX + 2)
+    const states = received.slice(CLIENT_TRAPS_MAX).map(trap => /[a-z]+$/.exec(trap.toString('latin1'))?.[0])
+    assert.deepEqual(states, ['quorate', 'disconnected'])
+    assert.deepEqual(complaints.splice(0), [
+      '[warning] Dropped an SNMP trap about a client connection: the limit is 100 in 60 s.',
+    ])
   })
 
   it('are each logged as an error if they cannot be sent', async () => {
