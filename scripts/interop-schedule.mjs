@@ -91,6 +91,7 @@ const COSTS = {
   'python-install': [16, 0.7],
   managers: [16, 0.5],
   'availability-page': [16, 0.2],
+  'original-manuals': [16, 0.6],
   rings: [15, 0.6],
   'shell-lock': [15, 0.7],
   programs: [14, 0.65],

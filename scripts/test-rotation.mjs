@@ -167,7 +167,7 @@ const INTEROP_FILES = `
   status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
   former-active make-install migration moving-addresses stateful-failover two-nodes udpu-ipv6 upgrade-daemons
   fencing-choice upgrade-files upgrade-node-list upgrade-primary upgrade-splits upgrade-unfinalized voters
-  upgrade-application upgrade-backups upgrade-guarantees upgrade-clean-stops
+  upgrade-application upgrade-backups upgrade-guarantees upgrade-clean-stops original-manuals
 `
   .trim()
   .split(/\s+/)
