@@ -165,6 +165,8 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
       '--without',
       '2',
     )
+    await site.servers.get(1)!.stop()
+    await healthReaches(one, /^2 CRITICAL: nodes 1 \(n1\), 3 \(n3\) have no replica .*, so calls fail/)
   })
 })
 
@@ -247,17 +249,30 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     assert.equal(`0 ${(await two.run(process.execPath, ['-e', script], 30_000)).stdout.trimEnd()}`, allowed)
   })
 
-  it('does not allow a stop while two other nodes have no link', async t => {
-    const cluster = await ServiceCluster.form(OURS, { transport: 'knet', totem: PATIENT_TIMERS }, { links: 2 })
+  for (const transport of ['knet', 'udpu'] as const) {
+    it(`does not allow a stop once two other nodes have no link, with ${transport}`, async t => {
+      const cluster = await ServiceCluster.form(OURS, { transport })
+      t.after(() => cluster.down())
+      await healthReaches(cluster.host(1), HEALTHY)
+      // The token does not take this path, so the ring stays as it is.
+      cluster.testbed.oneWayCut(3, 2)
+      await healthReaches(cluster.host(1), /UNKNOWN: .*node 2 \(n2\) has no link to node 3/, '--without', '1')
+      await healthReaches(cluster.host(1), /^1 WARNING: (node 2 \(n2\) gets no packets from node 3|link 0 is down)/)
+    })
+  }
+
+  it('tells a node of its own crash loop, and does not rely on it', async t => {
+    const cluster = await ServiceCluster.form(OURS, { transport: 'knet' })
     t.after(() => cluster.down())
-    await healthReaches(cluster.host(2), HEALTHY)
-    for (const link of [0, 1]) cluster.testbed.oneWayCut(1, 3, link)
-    await healthReaches(
-      cluster.host(2),
-      /UNKNOWN: .*the ring may split, because node . \(n.\) has no link/,
-      '--without',
-      '2',
-    )
+    for (let i = 0; i < 3; i++) {
+      await cluster.stop(3, 'SIGKILL')
+      await cluster.settled([1, 2])
+      cluster.start(3)
+      await cluster.settled()
+    }
+    await healthReaches(cluster.host(3), /^1 WARNING: node 3 \(n3\) is in a crash loop/)
+    assert.match(await healthOn(cluster.host(3), '--without', '2'), /^3 UNKNOWN: .*a crash loop of node 3/)
+    assert.match(await healthOn(cluster.host(1), '--without', '3'), /^0 OK/)
   })
 
   it('warns of a quorum device on a node, and keeps that node running', async t => {

@@ -5,7 +5,7 @@
 //   | kind | survey id | position | total   | length | bytes
 //   | u8   | u32       | u32      | u32     | u32    |
 //
-// A request has no bytes. The length is explicit, because the encryption of 1.4 may append some.
+// Only a part has bytes. The length is explicit, because the encryption of 1.4 may append some.
 
 import { readU32, writeU32 } from './cursor.js'
 
@@ -32,12 +32,12 @@ export function reportKey(nodeId: number): string {
 }
 
 export type SurveyPacket = { readonly id: number; readonly position: number } & (
-  | { readonly kind: 'request' }
+  | { readonly kind: 'request' | 'ping' | 'pong' }
   | { readonly kind: 'part'; readonly total: number; readonly text: string }
 )
 
-const REQUEST = 1
-const PART = 2
+/** In the order of their numbers, from 1. 0.5.0 ignores pings and pongs. */
+const KINDS = ['request', 'part', 'ping', 'pong'] as const
 const ID = 1
 const POSITION = 5
 const TOTAL = 9
@@ -47,7 +47,7 @@ const BYTES = 17
 export function writeSurveyPacket(packet: SurveyPacket): Uint8Array {
   const { text, total } = packet.kind === 'part' ? packet : { text: '', total: 0 }
   const buf = new Uint8Array(BYTES + text.length)
-  buf[0] = packet.kind === 'part' ? PART : REQUEST
+  buf[0] = KINDS.indexOf(packet.kind) + 1
   writeU32(buf, ID, packet.id, true)
   writeU32(buf, POSITION, packet.position, true)
   writeU32(buf, TOTAL, total, true)
@@ -60,9 +60,10 @@ export function writeSurveyPacket(packet: SurveyPacket): Uint8Array {
 export function readSurveyPacket(buf: Uint8Array): SurveyPacket | undefined {
   if (buf.length < BYTES) return undefined
   const [id, position] = [readU32(buf, ID, true), readU32(buf, POSITION, true)]
-  if (buf[0] === REQUEST) return { kind: 'request', id, position }
+  const kind = KINDS[buf[0]! - 1]
+  if (kind !== 'part') return kind && { kind, id, position }
   const [total, length] = [readU32(buf, TOTAL, true), readU32(buf, LENGTH, true)]
-  if (buf[0] !== PART || length === 0 || length > REPORT_PART_MAX || BYTES + length > buf.length) return undefined
+  if (length === 0 || length > REPORT_PART_MAX || BYTES + length > buf.length) return undefined
   if (total > REPORT_LENGTH_MAX || position + length > total) return undefined
   const text = String.fromCharCode(...buf.subarray(BYTES, BYTES + length))
   return /^[ -~]+$/.test(text) ? { kind: 'part', id, position, total, text } : undefined

@@ -18,14 +18,21 @@ import type { SingleRing } from '../totem/single-ring.js'
 export const SURVEY_MS = 4000
 /** How long a report waits for the facts of its host. It leaves time for a few repeats within SURVEY_MS. */
 export const INSPECTION_MS = 2500
+/** How long an inspection pings a member. The ring hides a broken path between two nodes that a third one bridges. */
+export const PINGS_MS = 1000
+/** A member that was heard this recently needs no ping, so a series of surveys costs few packets. */
+const HEARD_MS = 500
 const REPEAT_MS = 200
 const NEVER = Number.POSITIVE_INFINITY
 
 export interface Reporter {
   /** Starts to gather the facts that need the host. `done` may be called at once, later or never. */
   inspect(done: () => void): void
-  /** The report, with the facts that have arrived. It must meet the limits of REPORT_LENGTH_MAX. */
-  report(): string
+  /**
+   * The report, with the facts that have arrived, and the members from which no packet has. It must meet the limits of
+   * REPORT_LENGTH_MAX.
+   */
+  report(unheard: readonly number[]): string
 }
 
 export interface SurveyOptions {
@@ -53,12 +60,20 @@ interface Served {
   text: string | undefined
 }
 
+interface Inspection {
+  readonly since: number
+  hasHostFacts: boolean
+  /** NEVER once the pings have ended. */
+  pingAt: number
+}
+
 export class Survey {
   readonly #options: SurveyOptions
   readonly #served = new Map<number, Served>()
   #status: Omit<SurveyStatus, 'localNodeId'> = { started: 0, completed: 0, answered: [], silent: [], unsupported: [] }
   #running: Running | undefined
-  #inspectedBy = NEVER
+  #inspection: Inspection | undefined
+  readonly #heardAt = new Map<number, number>()
 
   constructor(options: SurveyOptions) {
     this.#options = options
@@ -70,16 +85,20 @@ export class Survey {
   /** Takes a packet from a member. */
   receive(nodeId: number, bytes: Uint8Array): void {
     const packet = readSurveyPacket(bytes)
-    if (packet !== undefined) this.#take(nodeId, packet)
+    if (packet === undefined) return
+    this.#heardAt.set(nodeId, this.#options.now())
+    this.#take(nodeId, packet)
+    this.#reportIfInspected()
   }
 
   nextDeadline(): number {
-    const running = this.#running
-    return running === undefined ? this.#inspectedBy : Math.min(this.#inspectedBy, running.repeatAt)
+    const { since = NEVER, pingAt = NEVER } = this.#inspection ?? {}
+    return Math.min(since + INSPECTION_MS, pingAt, this.#running?.repeatAt ?? NEVER)
   }
 
   expire(now: number): void {
-    if (now >= this.#inspectedBy) this.#inspected()
+    if (this.#inspection !== undefined && now >= this.#inspection.pingAt) this.#ping(this.#inspection)
+    this.#reportIfInspected()
     const running = this.#running
     if (running === undefined || now < running.repeatAt) return
     if (now >= running.until) this.#complete(running)
@@ -120,6 +139,8 @@ export class Survey {
       else this.#inspectFor(nodeId, packet.id)
       return
     }
+    if (packet.kind === 'ping') this.#send(nodeId, { ...packet, kind: 'pong' })
+    if (packet.kind !== 'part') return
     const running = this.#running
     const before = running?.pending.get(nodeId)
     if (running?.id !== packet.id || before?.length !== packet.position) return
@@ -142,7 +163,7 @@ export class Survey {
     this.#status = {
       started,
       completed: started,
-      answered: [...reports.keys()],
+      answered: [...reports.keys()].sort((a, b) => a - b),
       silent: [...pending.keys()],
       unsupported,
     }
@@ -152,19 +173,42 @@ export class Survey {
   /** One inspection serves all members that ask while it runs. */
   #inspectFor(nodeId: number, id: number): void {
     const { ring, reporter, now } = this.#options
-    for (const asker of this.#served.keys()) {
-      if (asker !== this.#options.nodeId && !ring.members.includes(asker)) this.#served.delete(asker)
+    for (const known of [this.#served, this.#heardAt]) {
+      for (const other of known.keys())
+        if (other !== this.#options.nodeId && !ring.members.includes(other)) known.delete(other)
     }
     this.#served.set(nodeId, { id, text: undefined })
-    if (this.#inspectedBy !== NEVER) return
-    this.#inspectedBy = now() + INSPECTION_MS
-    reporter.inspect(() => this.#inspected())
+    if (this.#inspection !== undefined) return
+    const inspection: Inspection = { since: now(), hasHostFacts: false, pingAt: NEVER }
+    this.#inspection = inspection
+    this.#ping(inspection)
+    reporter.inspect(() => {
+      inspection.hasHostFacts = true
+      this.#reportIfInspected()
+    })
   }
 
-  #inspected(): void {
-    if (this.#inspectedBy === NEVER) return
-    this.#inspectedBy = NEVER
-    const text = this.#options.reporter.report()
+  #unheard({ since }: Inspection): readonly number[] {
+    const { ring } = this.#options
+    const isHeard = (member: number): boolean => (this.#heardAt.get(member) ?? -NEVER) >= since - HEARD_MS
+    return ring.members.filter(member => ring.answersQueries(member) && !isHeard(member))
+  }
+
+  #ping(inspection: Inspection): void {
+    const now = this.#options.now()
+    const unheard = now < inspection.since + PINGS_MS ? this.#unheard(inspection) : []
+    inspection.pingAt = unheard.length > 0 ? now + REPEAT_MS : NEVER
+    for (const member of unheard) this.#send(member, { kind: 'ping', id: 0, position: 0 })
+  }
+
+  #reportIfInspected(): void {
+    const inspection = this.#inspection
+    if (inspection === undefined) return
+    const unheard = this.#unheard(inspection)
+    const isComplete = inspection.hasHostFacts && (unheard.length === 0 || inspection.pingAt === NEVER)
+    if (!isComplete && this.#options.now() < inspection.since + INSPECTION_MS) return
+    this.#inspection = undefined
+    const text = this.#options.reporter.report(unheard)
     for (const [nodeId, served] of [...this.#served]) {
       if (served.text !== undefined) continue
       served.text = text

@@ -110,6 +110,8 @@ export class Executive {
       links: this.#loop.transport,
       now: this.#loop.clock,
       devicePollAgeMs: () => this.#node.votequorum && this.#loop.clock() - this.#node.votequorum.device.polledAt,
+      crashLoops: () =>
+        this.#explanations.sickness().sick.flatMap(({ reason, nodeId }) => (reason === 'crash_loop' ? nodeId : [])),
       inspectionWanted: () => main.tell({ type: 'inspectHost' }),
     })
     this.#reconfiguration = this.#createReconfiguration(setup, map)

@@ -67,6 +67,7 @@ export interface NodeReporterOptions {
   readonly now?: () => number
   /** The time since the last poll of the quorum device; Infinity or undefined if there was none. */
   readonly devicePollAgeMs?: () => number | undefined
+  readonly crashLoops?: () => readonly number[]
   /** Asks for a call of `inspected`. A node without a host omits it. */
   readonly inspectionWanted?: (() => void) | undefined
 }
@@ -116,10 +117,9 @@ export class NodeReporter implements Reporter {
     this.#done = undefined
     this.#inspection = inspection
     done?.()
-    this.#inspection = undefined
   }
 
-  report(): string {
+  report(unheard: readonly number[] = []): string {
     const { links, setup, inspectionWanted } = this.#options
     const isEmbedded = setup.ipc === undefined
     const { settings } = this.#inUse
@@ -139,6 +139,8 @@ export class NodeReporter implements Reporter {
         .slice(0, FAULTS_MAX)
         .map(fault => ({ ...fault, summary: fault.summary.slice(0, PROBLEM_LENGTH_MAX) })),
       flappingLinks: this.#flappingLinks().slice(0, FLAPPING_LINKS_MAX),
+      unheard,
+      crashLoops: this.#options.crashLoops?.(),
       arbiterAddress: this.#inspection?.arbiterAddress,
       hostsArbiter: this.#inspection?.hostsArbiter,
       hasFailover: this.#inspection?.hasFailover,

@@ -27,6 +27,10 @@ export interface MemberReport {
   readonly faults?: readonly HostFault[] | undefined
   /** The knet links to members that are up, but have failed repeatedly in the last minutes. */
   readonly flappingLinks?: readonly TroubledLink[] | undefined
+  /** The members from which no packet has arrived during the inspection, despite pings. */
+  readonly unheard?: readonly number[] | undefined
+  /** The nodes that this one has seen crash repeatedly. They do not know it themselves. */
+  readonly crashLoops?: readonly number[] | undefined
   /** The address at which this host has reached corosync-qnetd. */
   readonly arbiterAddress?: string | undefined
   /** True if corosync-qnetd has an address of this host. */
@@ -93,6 +97,7 @@ export function parseMemberReport(text: string): MemberReport | undefined {
     const report = JSON.parse(text) as MemberReport
     const { settings = {}, file, links, faultyRings, problems = [], unwritableFolder = '' } = report
     const { faults = [], flappingLinks = [], unusedServices = [], soleServices = [] } = report
+    const { unheard = [], crashLoops = [] } = report
     if (!faults.every(({ status }) => FAULT_STATUSES.includes(status))) return undefined
     const texts = [...Object.values(settings), ...problems, unwritableFolder, file.state]
     texts.push(report.arbiterAddress ?? '')
@@ -100,9 +105,9 @@ export function parseMemberReport(text: string): MemberReport | undefined {
     if (file.state === 'differs')
       texts.push(...file.changes.flatMap(one => [one.name, one.inUse ?? '', one.inFile ?? '']))
     const ofLinks = links.concat(flappingLinks).flatMap(({ nodeId, link, loss = 0 }) => [nodeId, link, loss])
-    const numbers = [...faultyRings, ...ofLinks]
-    const areLists = [problems, faultyRings, flappingLinks, unusedServices, soleServices].every(Array.isArray)
-    return areLists && texts.every(one => typeof one === 'string') && numbers.every(Number.isFinite)
+    const numbers = [...faultyRings, ...ofLinks, ...unheard, ...crashLoops]
+    const lists = [problems, faultyRings, flappingLinks, unusedServices, soleServices, unheard, crashLoops]
+    return lists.every(Array.isArray) && texts.every(one => typeof one === 'string') && numbers.every(Number.isFinite)
       ? report
       : undefined
   } catch {

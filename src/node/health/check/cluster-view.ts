@@ -98,6 +98,16 @@ export function withoutArbiter({ reports }: ClusterView): readonly number[] {
   return [...reports].filter(([, { reachesArbiter }]) => reachesArbiter === false).map(([nodeId]) => nodeId)
 }
 
+/** The members whose packets do not reach a node, although they answer the survey. 0.5.0 answers no pings. */
+export function unheardBy({ reports }: ClusterView, nodeId: number): readonly number[] {
+  return (reports.get(nodeId)?.unheard ?? []).filter(other => reports.get(other)?.unheard !== undefined)
+}
+
+/** The members that any member has seen crash repeatedly. */
+export function inCrashLoop({ reports, members }: ClusterView): readonly number[] {
+  return members.filter(nodeId => [...reports.values()].some(({ crashLoops }) => crashLoops?.includes(nodeId)))
+}
+
 /** The nodes whose hosts run corosync-qnetd. A node that does not say so is recognised by its name or address. */
 export async function arbiterHosts(
   { cmap }: ExplainSession,

@@ -8,7 +8,7 @@ import {
   type FileState,
   type TroubledLink,
 } from '../../../runtime/observe/member-report.js'
-import { type ClusterView, nodesByText, nodesOf, wordFor } from './cluster-view.js'
+import { type ClusterView, nodesByText, nodesOf, unheardBy, wordFor } from './cluster-view.js'
 import type { Finding } from './findings.js'
 
 /** One finding names at most this many settings. */
@@ -22,6 +22,7 @@ export function reportFindings(view: ClusterView, ownLinks: ReadonlyMap<number, 
     ...hostFindings(view),
     ...linkFindings(view, new Map([...ownLinks, ...linksOf('links')]), 'is down'),
     ...linkFindings(view, new Map(linksOf('flappingLinks')), 'has failed repeatedly in the last minutes'),
+    ...unheardFindings(view),
     ...faultyRingFindings(view),
     ...settingFindings(view),
     ...fileFindings(view),
@@ -76,6 +77,17 @@ function linkFindings(
     rest = rest.filter(one => !group.includes(one))
   }
   return findings
+}
+
+/** Only knet reports its links, and it needs some seconds to notice a failure. */
+function unheardFindings(view: ClusterView): Finding[] {
+  return [...view.reports].flatMap(([nodeId, { links }]): Finding[] => {
+    const unheard = unheardBy(view, nodeId).filter(other => !links.some(link => link.nodeId === other))
+    if (unheard.length === 0) return []
+    const summary = `${nodesOf(view, [nodeId])} gets no packets from ${nodesOf(view, unheard)}`
+    const remedy = 'check the firewalls and routes between them'
+    return [{ status: 'warning', kind: 'link', nodeIds: [nodeId, ...unheard], summary, remedy }]
+  })
 }
 
 function faultyRingFindings(view: ClusterView): Finding[] {

@@ -11,7 +11,7 @@ import { sicknessSentence } from '../../../runtime/observe/sickness.js'
 import type { PartitionFacts } from '../explain/quorum.js'
 import { type ExplainSession, readJsonStat, recentRefusals } from '../explain/session.js'
 import { readClearText } from '../explain/topics.js'
-import { arbiterHosts, type ClusterView, nodesOf, withoutArbiter, wordFor } from './cluster-view.js'
+import { arbiterHosts, type ClusterView, inCrashLoop, nodesOf, withoutArbiter, wordFor } from './cluster-view.js'
 import type { Finding } from './findings.js'
 
 const SENDERS_NAMED = 4
@@ -27,7 +27,7 @@ export async function ringFindings(session: ExplainSession, view: ClusterView): 
     ...missing,
     ...(await refusalFindings(session, view)),
     ...(quorum === undefined || missing.length > 0 ? [] : voteFindings(quorum)),
-    ...(await sickFindings(session)),
+    ...(await sickFindings(session, view)),
     ...(await clearTextFindings(session)),
   ]
 }
@@ -167,16 +167,26 @@ async function missingNodes({ cmap, wording }: ExplainSession, view: ClusterView
     .map(({ nodeId }) => missing([nodeId], `${nodesOf(view, [nodeId])} has left the ring`, remedy))
 }
 
-async function sickFindings(session: ExplainSession): Promise<Finding[]> {
+async function sickFindings(session: ExplainSession, view: ClusterView): Promise<Finding[]> {
   const { sick = [], localNodeId = 0 } = (await session.sickness()) ?? {}
-  return sick.map(one => ({
+  const finding = (nodeIds: readonly number[], summary: string): Finding => ({
     status: 'warning',
     kind: 'node_sick',
-    nodeIds: one.from === undefined ? [one.nodeId] : [one.from, one.nodeId],
-    // The reader may be on another host than the queried node.
-    summary: sicknessSentence(one, localNodeId).replace(' (this node)', ''),
+    nodeIds,
+    summary,
     remedy: SEE_MEMBERSHIP,
-  }))
+  })
+  const unnoticed = inCrashLoop(view).filter(nodeId => !sick.some(one => one.nodeId === nodeId))
+  return [
+    // The reader may be on another host than the queried node.
+    ...sick.map(one =>
+      finding(
+        one.from === undefined ? [one.nodeId] : [one.from, one.nodeId],
+        sicknessSentence(one, localNodeId).replace(' (this node)', ''),
+      ),
+    ),
+    ...unnoticed.map(nodeId => finding([nodeId], `${nodesOf(view, [nodeId])} is in a crash loop, as its peers report`)),
+  ]
 }
 
 async function clearTextFindings({ cmap }: ExplainSession): Promise<Finding[]> {

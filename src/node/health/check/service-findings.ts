@@ -146,11 +146,13 @@ export function fencingFindings({ reports }: ClusterView, own: ServiceProblems):
 
 /** A server that was stopped cleanly leaves no trace on its host, except that its replicas are missing. */
 function withoutReplica(view: ClusterView, holders: readonly number[], named: readonly number[]): Finding[] {
-  const nodeIds = view.listed
-    .filter(({ nodeId, isVoter }) => isVoter && view.members.includes(nodeId))
-    .map(({ nodeId }) => nodeId)
-    .filter(nodeId => !holders.includes(nodeId) && !named.includes(nodeId))
+  const voters = view.listed.filter(({ isVoter }) => isVoter).map(({ nodeId }) => nodeId)
+  const lacking = voters.filter(nodeId => view.members.includes(nodeId) && !holders.includes(nodeId))
+  const nodeIds = lacking.filter(nodeId => !named.includes(nodeId))
   if (holders.length === 0 || nodeIds.length === 0) return []
   const summary = `${nodesOf(view, nodeIds)} ${wordFor(nodeIds, 'has', 'have')} no replica of the coordination services`
-  return [{ status: 'warning', kind: 'services', nodeIds, summary, remedy: 'start the coordination server there' }]
+  const isDown = 2 * lacking.length > voters.length && holders.every(nodeId => named.includes(nodeId))
+  const remedy = 'start the coordination server there'
+  if (isDown) return [{ status: 'critical', kind: 'services', nodeIds, summary: `${summary}, so calls fail`, remedy }]
+  return [{ status: 'warning', kind: 'services', nodeIds, summary, remedy }]
 }

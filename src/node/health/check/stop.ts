@@ -15,9 +15,11 @@ import {
   arbiterHosts,
   type ClusterView,
   hasNameOrAddress,
+  inCrashLoop,
   knownNodes,
   nodesOf,
   readClusterView,
+  unheardBy,
   withoutArbiter,
   wordFor,
 } from './cluster-view.js'
@@ -28,6 +30,8 @@ import { nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } fr
 import { uncheckedText } from './unchecked.js'
 
 const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
+/** The services may have waited for a node that has joined since the ring was read. */
+const VIEW_AGE_MS = 1000
 const KEEP_RUNNING = 'keep it running; corosync-explain health shows whether a fault is the cause'
 
 export async function checkStop(
@@ -37,7 +41,9 @@ export async function checkStop(
 ): Promise<HealthResult> {
   const began = performance.now()
   const nodeId = findNode(await knownNodes(session), node, session.prefix)
-  const [view, judged] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
+  const reading = readClusterView(session).then(view => ({ view, at: performance.now() }))
+  const [first, judged] = await Promise.all([reading, services.stopVerdicts(nodeId)])
+  const view = performance.now() - first.at > VIEW_AGE_MS ? await readClusterView(session.renewed()) : first.view
   const applications = judged.filter(({ service }) => service.startsWith(REPLICA_PREFIX))
   const unused = judged.filter(verdict => isUnusedEverywhere(view, verdict, nodeId))
   const verdicts = judged.filter(verdict => !applications.includes(verdict) && !unused.includes(verdict))
@@ -100,7 +106,7 @@ export async function checkStop(
   const unjudged = [...replicas].find(([name]) => !judged.some(({ service }) => service === name))
   if (unjudged !== undefined) {
     const remedy = `run this check beside one; the replicas are on ${nodesOf(view, unjudged[1])}`
-    const text = `${isUnknown}, because no coordination server of 0.5.0 or later answers on this host`
+    const text = `${isUnknown}, because no coordination server answers on this host`
     findings.push(finding('unknown', 'services', text, remedy))
   }
   if (replicas.size === 0 && judged.length === applications.length && (await nodesWithState(session)).length > 0) {
@@ -145,9 +151,13 @@ export async function checkStop(
 function doubtsOfOthers(view: ClusterView, others: readonly number[]): readonly string[] {
   const linkCount = (nodeId: number): number =>
     view.known.find(node => node.nodeId === nodeId)?.addresses.filter(address => address !== '').length || 1
-  return others.flatMap(from => {
+  const looping = inCrashLoop(view).filter(nodeId => others.includes(nodeId))
+  const isNeeded = looping.length > 0 && 2 * (others.length - looping.length) <= view.known.length
+  const crashes = isNeeded ? [`a crash loop of ${nodesOf(view, looping)} would stop the others`] : []
+  const faults = others.flatMap(from => {
     const { links = [], faults = [] } = view.reports.get(from) ?? {}
     const isCut = (to: number): boolean =>
+      unheardBy(view, from).includes(to) ||
       links.filter(({ nodeId, loss }) => nodeId === to && loss === undefined).length >= linkCount(to)
     const [who, cut] = [nodesOf(view, [from]), others.filter(isCut)]
     const dead = faults.filter(({ kind }) => kind === 'program')
@@ -156,6 +166,7 @@ function doubtsOfOthers(view: ClusterView, others: readonly number[]): readonly 
       ...dead.map(({ summary }) => `resources may not move to ${who}, where ${summary}`),
     ]
   })
+  return [...faults, ...crashes]
 }
 
 /** Each node knows only its own clients. Those of the stopping node count if it reports them. */

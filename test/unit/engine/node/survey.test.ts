@@ -8,11 +8,11 @@ import {
   type SurveyStatus,
   writeSurveyPacket,
 } from '../../../../src/base/wire/survey.js'
-import { INSPECTION_MS, SURVEY_MS, Survey } from '../../../../src/engine/node/survey.js'
+import { INSPECTION_MS, PINGS_MS, SURVEY_MS, Survey } from '../../../../src/engine/node/survey.js'
 import { StatsMap } from '../../../../src/engine/services/cmap/stats-map.js'
 
 /** Nodes 1 to 3 answer queries, and node 4 does not. */
-function ring(reportOf: (nodeId: number) => string = nodeId => `report ${nodeId}`) {
+function ring(reportOf: (nodeId: number, unheard: readonly number[]) => string = nodeId => `report ${nodeId}`) {
   const site = {
     now: 0,
     sentTo: new Set<number>(),
@@ -31,7 +31,7 @@ function ring(reportOf: (nodeId: number) => string = nodeId => `report ${nodeId}
       nodeId,
       ring: { members: [1, 2, 3, 4], answersQueries: other => other !== 4 && other !== nodeId, sendQuery },
       stats,
-      reporter: { inspect: done => site.inspects(nodeId) && done(), report: () => reportOf(nodeId) },
+      reporter: { inspect: done => site.inspects(nodeId) && done(), report: unheard => reportOf(nodeId, unheard) },
       now: () => site.now,
       random: Math.random,
     })
@@ -89,6 +89,16 @@ describe('a survey', () => {
     const site = ring()
     site.inspects = nodeId => nodeId !== 3
     assert.deepEqual([site.run().answered, site.now], [[1, 2, 3], INSPECTION_MS])
+  })
+
+  it('finds a path that is broken in one direction between two other nodes, and sees its repair', () => {
+    const site = ring((_, unheard) => `[${unheard}]`)
+    site.copies = (from, to) => (from === 3 && to === 2 ? 0 : 1)
+    assert.deepEqual([site.run().silent, site.now], [[], PINGS_MS])
+    assert.deepEqual([1, 2, 3].map(site.report), ['[]', '[3]', '[]'])
+    site.copies = () => 1
+    site.run()
+    assert.deepEqual([1, 2, 3].map(site.report), ['[]', '[]', '[]'])
   })
 
   it('asks for new reports each time', () => {
