@@ -21,7 +21,7 @@ export const INSPECTION_MS = 2500
 /** How long an inspection pings a member. The ring hides a broken path between two nodes that a third one bridges. */
 export const PINGS_MS = 1000
 /** A member that was heard this recently needs no ping, so a series of surveys costs few packets. */
-const HEARD_MS = 500
+export const HEARD_MS = 500
 const REPEAT_MS = 200
 const NEVER = Number.POSITIVE_INFINITY
 
