@@ -443,8 +443,8 @@ export class Availability {
 
   /**
    * Replaces the cluster's model. Changed components are restarted, with those that depend on them. Resolves when the
-   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force. Unlike
-   * `corosync-amf load`, it does not try changed monitors and programs first.
+   * model is committed, with false if it is unchanged or the first one. `state()` has `pendingModel` until it is in
+   * force. Unlike `corosync-amf load`, it does not try changed monitors and programs first.
    *
    * @throws {@link ClusterError} with the code `CS_ERR_INVALID_PARAM` if the model is invalid, makes no choice of
    * fencing, or changes a service in maintenance mode. On a ring without authentication, it also rejects until every
@@ -456,7 +456,7 @@ export class Availability {
    * if (restarted.length === 0 && blockedBy === undefined) await availability.replaceModel('/etc/corosync/amf.conf')
    * ```
    */
-  replaceModel(model: ModelSource): Promise<boolean> {
+  async replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)
     return this.#service.replace(loadAmfModel(model, this.#warn))
   }

@@ -63,7 +63,7 @@ interface Served {
 interface Inspection {
   readonly since: number
   hasHostFacts: boolean
-  /** NEVER once the pings have ended. */
+  /** NEVER after the last ping. */
   pingAt: number
 }
 
