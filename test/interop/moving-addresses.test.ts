@@ -97,7 +97,7 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
       host.network('ip', ['link', 'set', 'eth0', 'address', '02:00:00:00:00:99'])
       // Monitoring reaches the host first, so it knows one peer already.
       await peer.run('ip', ['neigh', 'flush', 'to', host.address()])
-      await peer.run('bash', ['-c', `echo > /dev/udp/${host.address()}/9`])
+      await peer.run('bash', ['--norc', '-c', `echo > /dev/udp/${host.address()}/9`])
       host.start(command)
       await hasMembers(peer, '1 2 3')
       host.cut()

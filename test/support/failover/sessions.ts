@@ -106,7 +106,7 @@ mkdir -p /opt/corosync-ts; mount --bind ${THIS_BUILD} /opt/corosync-ts`,
 /** The last step of a session, or undefined without a reply. Step 0 is never the next one, so it changes nothing. */
 async function stepOf(site: RedisSite, session: string): Promise<number | undefined> {
   const script = `exec 3<>/dev/tcp/${ADDRESS}/${PORT}; echo ${session} 0 0 >&3; head -n 1 <&3`
-  const { stdout } = await site.host(CLIENT).run('timeout', ['2', 'bash', '-c', script])
+  const { stdout } = await site.host(CLIENT).run('timeout', ['2', 'bash', '--norc', '-c', script])
   return /^\d+ \d+\n$/.test(stdout) ? Number.parseInt(stdout, 10) : undefined
 }
 
