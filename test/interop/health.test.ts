@@ -265,6 +265,22 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     })
   }
 
+  for (const [transport, dropped] of [
+    ['udpu', 'meta length > 1000'],
+    ['udp', 'ip daddr 224.0.0.0/4'],
+  ] as const) {
+    it(`does not allow a stop while a node drops packets with ${dropped}`, async t => {
+      const cluster = await ServiceCluster.form(OURS, { transport })
+      t.after(() => cluster.down())
+      await healthReaches(cluster.host(2), HEALTHY)
+      const rule = `ip saddr ${cluster.host(1).address()} ${dropped} drop`
+      const table = `table ip fault { chain in { type filter hook input priority 0; ${rule}; }; }`
+      assert.equal((await cluster.host(3).run('nft', [table])).stderr, '')
+      await healthReaches(cluster.host(2), /UNKNOWN: .*node 3 \(n3\) has no link to node 1/, '--without', '2')
+      await healthReaches(cluster.host(2), /^1 WARNING: node 3 \(n3\) gets no packets from node 1/)
+    })
+  }
+
   it('tells a node of its own crash loop, and does not rely on it', async t => {
     const cluster = await ServiceCluster.form(OURS, { transport: 'knet' })
     t.after(() => cluster.down())

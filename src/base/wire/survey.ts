@@ -32,12 +32,12 @@ export function reportKey(nodeId: number): string {
 }
 
 export type SurveyPacket = { readonly id: number; readonly position: number } & (
-  | { readonly kind: 'request' | 'ping' | 'pong' }
+  | { readonly kind: 'request' | 'ping' | 'pong' | 'frame' }
   | { readonly kind: 'part'; readonly total: number; readonly text: string }
 )
 
-/** In the order of their numbers, from 1. 0.5.0 ignores pings and pongs. */
-const KINDS = ['request', 'part', 'ping', 'pong'] as const
+/** In the order of their numbers, from 1. A pong and a padded frame answer a ping. 0.5.0 ignores all three. */
+const KINDS = ['request', 'part', 'ping', 'pong', 'frame'] as const
 const ID = 1
 const POSITION = 5
 const TOTAL = 9

@@ -29,7 +29,7 @@ export interface Reporter {
   /** Starts to gather the facts that need the host. `done` may be called at once, later or never. */
   inspect(done: () => void): void
   /**
-   * The report, with the facts that have arrived, and the members from which no packet has. It must meet the limits of
+   * The report, with the facts that have arrived, and the members that it has not heard. It must meet the limits of
    * REPORT_LENGTH_MAX.
    */
   report(unheard: readonly number[]): string
@@ -37,7 +37,7 @@ export interface Reporter {
 
 export interface SurveyOptions {
   readonly nodeId: number
-  readonly ring: Pick<SingleRing, 'members' | 'answersQueries' | 'sendQuery'>
+  readonly ring: Pick<SingleRing, 'members' | 'answersQueries' | 'sendQuery' | 'sendFullQuery'>
   readonly stats: StatsMap
   readonly reporter: Reporter
   readonly now: () => number
@@ -73,7 +73,9 @@ export class Survey {
   #status: Omit<SurveyStatus, 'localNodeId'> = { started: 0, completed: 0, answered: [], silent: [], unsupported: [] }
   #running: Running | undefined
   #inspection: Inspection | undefined
-  readonly #heardAt = new Map<number, number>()
+  /** When the last packet of each member came on the path of the token, and on that of the messages. */
+  readonly #heardAt = { unicast: new Map<number, number>(), frame: new Map<number, number>() }
+  #frameSentAt = -NEVER
 
   constructor(options: SurveyOptions) {
     this.#options = options
@@ -86,7 +88,7 @@ export class Survey {
   receive(nodeId: number, bytes: Uint8Array): void {
     const packet = readSurveyPacket(bytes)
     if (packet === undefined) return
-    this.#heardAt.set(nodeId, this.#options.now())
+    this.#heardAt[packet.kind === 'frame' ? 'frame' : 'unicast'].set(nodeId, this.#options.now())
     this.#take(nodeId, packet)
     this.#reportIfInspected()
   }
@@ -139,7 +141,7 @@ export class Survey {
       else this.#inspectFor(nodeId, packet.id)
       return
     }
-    if (packet.kind === 'ping') this.#send(nodeId, { ...packet, kind: 'pong' })
+    if (packet.kind === 'ping') this.#answerPing(nodeId)
     if (packet.kind !== 'part') return
     const running = this.#running
     const before = running?.pending.get(nodeId)
@@ -173,7 +175,7 @@ export class Survey {
   /** One inspection serves all members that ask while it runs. */
   #inspectFor(nodeId: number, id: number): void {
     const { ring, reporter, now } = this.#options
-    for (const known of [this.#served, this.#heardAt]) {
+    for (const known of [this.#served, ...Object.values(this.#heardAt)]) {
       for (const other of known.keys())
         if (other !== this.#options.nodeId && !ring.members.includes(other)) known.delete(other)
     }
@@ -190,7 +192,8 @@ export class Survey {
 
   #unheard({ since }: Inspection): readonly number[] {
     const { ring } = this.#options
-    const isHeard = (member: number): boolean => (this.#heardAt.get(member) ?? -NEVER) >= since - HEARD_MS
+    const isHeard = (member: number): boolean =>
+      Object.values(this.#heardAt).every(times => (times.get(member) ?? -NEVER) >= since - HEARD_MS)
     return ring.members.filter(member => ring.answersQueries(member) && !isHeard(member))
   }
 
@@ -199,6 +202,15 @@ export class Survey {
     const unheard = now < inspection.since + PINGS_MS ? this.#unheard(inspection) : []
     inspection.pingAt = unheard.length > 0 ? now + REPEAT_MS : NEVER
     for (const member of unheard) this.#send(member, { kind: 'ping', id: 0, position: 0 })
+  }
+
+  /** One frame reaches all members that ping at about the same time. */
+  #answerPing(nodeId: number): void {
+    const { ring, now } = this.#options
+    this.#send(nodeId, { kind: 'pong', id: 0, position: 0 })
+    if (now() < this.#frameSentAt + REPEAT_MS / 2) return
+    this.#frameSentAt = now()
+    ring.sendFullQuery(writeSurveyPacket({ kind: 'frame', id: 0, position: 0 }))
   }
 
   #reportIfInspected(): void {

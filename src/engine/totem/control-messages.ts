@@ -114,12 +114,14 @@ export class ControlMessages {
     this.#lower.multicast(this.#bytes, 0, length + len, false)
   }
 
-  /** Sends a merge detect for the current ring with these bytes appended. */
-  sendQuery(ring: RingId, nodeId: number, bytes: Uint8Array): void {
+  /** Sends a merge detect for the current ring with these bytes appended, and padded to `size`. */
+  sendQuery(ring: RingId, to: number | 'all', bytes: Uint8Array, size = 0): void {
     const message = { nodeId: this.#nodeId, targetNodeId: 0, systemFrom: this.#self, ring, isQuery: true }
-    const length = this.#wire.writeMergeDetect(message, this.#bytes, 0)
-    this.#bytes.set(bytes, length)
-    this.#lower.query?.(nodeId, this.#bytes, 0, length + bytes.length)
+    const start = this.#wire.writeMergeDetect(message, this.#bytes, 0)
+    const length = Math.max(start + bytes.length, Math.min(size, PROBE_BYTES_MAX))
+    this.#bytes.fill(0, start, length).set(bytes, start)
+    if (to === 'all') this.#lower.multicast(this.#bytes, 0, length, false)
+    else this.#lower.query?.(to, this.#bytes, 0, length)
   }
 
   #writeMergeDetect(

@@ -523,6 +523,15 @@ export class SingleRing {
       this.#membership.messages.sendQuery(this.#membership.ring, nodeId, bytes)
   }
 
+  /** Sends a query to all members that answer them, with the size of a full frame, and if possible on its path. */
+  sendFullQuery(bytes: Uint8Array): void {
+    const others = this.#running ? this.members.filter(nodeId => nodeId !== this.#nodeId) : []
+    const answering = others.filter(nodeId => this.answersQueries(nodeId))
+    const { messages, ring } = this.#membership
+    for (const to of others.length > 0 && answering.length === others.length ? ['all' as const] : answering)
+      messages.sendQuery(ring, to, bytes, this.#timers.parameters.netMtu)
+  }
+
   /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */
   transitionalAck(): void {
     const { outbox } = this.#ordering

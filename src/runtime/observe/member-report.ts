@@ -27,7 +27,7 @@ export interface MemberReport {
   readonly faults?: readonly HostFault[] | undefined
   /** The knet links to members that are up, but have failed repeatedly in the last minutes. */
   readonly flappingLinks?: readonly TroubledLink[] | undefined
-  /** The members from which no packet has arrived during the inspection, despite pings. */
+  /** The members whose unicast packets or full multicast frames have not arrived, despite pings. */
   readonly unheard?: readonly number[] | undefined
   /** The nodes that this one has seen crash repeatedly. They do not know it themselves. */
   readonly crashLoops?: readonly number[] | undefined

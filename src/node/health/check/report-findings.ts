@@ -84,8 +84,8 @@ function unheardFindings(view: ClusterView): Finding[] {
   return [...view.reports].flatMap(([nodeId, { links }]): Finding[] => {
     const unheard = unheardBy(view, nodeId).filter(other => !links.some(link => link.nodeId === other))
     if (unheard.length === 0) return []
-    const summary = `${nodesOf(view, [nodeId])} gets no packets from ${nodesOf(view, unheard)}`
-    const remedy = 'check the firewalls and routes between them'
+    const summary = `${nodesOf(view, [nodeId])} gets no packets from ${nodesOf(view, unheard)}, or not all kinds`
+    const remedy = 'check the firewalls, routes and MTU between them, and multicast if the ring uses it'
     return [{ status: 'warning', kind: 'link', nodeIds: [nodeId, ...unheard], summary, remedy }]
   })
 }

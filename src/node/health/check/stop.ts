@@ -152,8 +152,9 @@ function doubtsOfOthers(view: ClusterView, others: readonly number[]): readonly 
   const linkCount = (nodeId: number): number =>
     view.known.find(node => node.nodeId === nodeId)?.addresses.filter(address => address !== '').length || 1
   const looping = inCrashLoop(view).filter(nodeId => others.includes(nodeId))
-  const isNeeded = looping.length > 0 && 2 * (others.length - looping.length) <= view.known.length
-  const crashes = isNeeded ? [`a crash loop of ${nodesOf(view, looping)} would stop the others`] : []
+  const mayBeStandby = looping.some(nodeId => view.reports.get(nodeId)?.hasFailover)
+  const isNeeded = mayBeStandby || (looping.length > 0 && 2 * (others.length - looping.length) <= view.known.length)
+  const crashes = isNeeded ? [`a crash loop of ${nodesOf(view, looping)} could cost quorum or a service`] : []
   const faults = others.flatMap(from => {
     const { links = [], faults = [] } = view.reports.get(from) ?? {}
     const isCut = (to: number): boolean =>

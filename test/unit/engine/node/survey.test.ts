@@ -18,6 +18,7 @@ function ring(reportOf: (nodeId: number, unheard: readonly number[]) => string =
     sentTo: new Set<number>(),
     /** How many copies of a packet arrive. */
     copies: (_from: number, _to: number): number => 1,
+    passesFrame: (_from: number, _to: number): boolean => true,
     inspects: (_nodeId: number): boolean => true,
   }
   const flying: (() => void)[] = []
@@ -27,9 +28,17 @@ function ring(reportOf: (nodeId: number, unheard: readonly number[]) => string =
       site.sentTo.add(to)
       for (let i = site.copies(nodeId, to); i > 0; i--) flying.push(() => nodes[to - 1]!.survey.receive(nodeId, bytes))
     }
+    const sendFullQuery = (bytes: Uint8Array) => {
+      for (const to of [1, 2, 3]) if (to !== nodeId && site.passesFrame(nodeId, to)) sendQuery(to, bytes)
+    }
     const survey: Survey = new Survey({
       nodeId,
-      ring: { members: [1, 2, 3, 4], answersQueries: other => other !== 4 && other !== nodeId, sendQuery },
+      ring: {
+        members: [1, 2, 3, 4],
+        answersQueries: other => other !== 4 && other !== nodeId,
+        sendQuery,
+        sendFullQuery,
+      },
       stats,
       reporter: { inspect: done => site.inspects(nodeId) && done(), report: unheard => reportOf(nodeId, unheard) },
       now: () => site.now,
@@ -99,6 +108,13 @@ describe('a survey', () => {
     site.copies = () => 1
     site.run()
     assert.deepEqual([1, 2, 3].map(site.report), ['[]', '[]', '[]'])
+  })
+
+  it('finds a node that gets unicast packets, but no frames', () => {
+    const site = ring((_, unheard) => `[${unheard}]`)
+    site.passesFrame = (_, to) => to !== 3
+    site.run()
+    assert.deepEqual([1, 2, 3].map(site.report), ['[]', '[]', '[1,2]'])
   })
 
   it('asks for new reports each time', () => {
