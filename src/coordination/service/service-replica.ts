@@ -353,6 +353,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.lifecycle.isHeld
   }
 
+  /** True from `hold` until the replica runs, or has failed to start. */
+  get isOpening(): boolean {
+    const { isHeld, isStopped, failure } = this.lifecycle
+    return isHeld && !isStopped && failure === undefined && this.driver === undefined
+  }
+
   /** Hands over and closes permanently, because another process on this node takes over. */
   async stop(): Promise<void> {
     const { handOverMs, absentMs } = this.cluster.context.departure

@@ -167,7 +167,10 @@ export async function forceQuorum(cluster: ClusterHandle, omitted: readonly stri
     !omitted.includes(name) && !late.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum())
       ? [name]
       : []
-  const forced = (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
+  const running = await runningServices(cluster)
+  // A replica that a call has started is in no group while the ring forms.
+  const names = SERVICE_NAMES.filter(name => running.includes(name) || loadedReplicas(cluster).get(name)?.isOpening)
+  const forced = (await Promise.all(names.map(force))).flat().sort()
   if (late.length === 0) return forced
   throw new ClusterError(
     CsError.TRY_AGAIN,

@@ -22,6 +22,8 @@ import { pause, until } from './testbed.js'
 
 /** The timeout for expected callbacks. Forming a new ring takes two seconds or more. */
 const CALLBACK_MS = 8000
+/** The comment before a query that is repeated until it has the expected result. */
+const EVENTUALLY = '# eventually'
 /** How long a recorder waits for callbacks that it does not know of. */
 const QUIET_MS = 150
 /** A script is abandoned after this number of mismatches. */
@@ -71,8 +73,14 @@ export class LibraryScript {
   async play(): Promise<string[]> {
     const mismatches: string[] = []
     for (const step of parse(readFileSync(scriptPath(this.#name), 'utf8'))) {
-      const results = await this.#act(step.action)
       const expected = this.#chosen(step)
+      let results = await this.#act(step.action)
+      const isAwaited = step.remarks.includes(EVENTUALLY)
+      const isShown = async () => {
+        results = await this.#act(step.action)
+        return expected.every(line => results.includes(line.trim())) || undefined
+      }
+      if (isAwaited) await until('the result', CALLBACK_MS, isShown).catch(() => {})
       const wanted = new Map<string, number>()
       for (const line of expected) {
         const name = /^(\w+)< /.exec(line)?.[1]
