@@ -51,7 +51,7 @@ const LOADS: readonly Load[] = [
   { name: 'timers', title: 'TMR timers', size: 20_000 },
   { name: 'trackers', title: 'CLM handles', size: 1000 },
   { name: 'groups', title: 'EVS groups', size: 4000 },
-  { name: 'instances', title: 'AMF service instances', size: 300, model: size => [1, size] },
+  { name: 'instances', title: 'AMF service instances', size: 3000, model: size => [1, size] },
   { name: 'components', title: 'AMF components', size: 100, model: size => [size, 1] },
 ]
 

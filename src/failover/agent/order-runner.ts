@@ -2,13 +2,20 @@
 // commands.
 
 import { encodeDoubt } from '../manager/copies/evidence-codec.js'
-import type { AmfOrder } from '../manager/manager.js'
+import { type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import type { CleanupDoubt } from '../manager/state.js'
 import type { KillNotice } from './components/kill-notice.js'
 import type { ManagerAccess, NodeComponents } from './components/node-components.js'
-import type { Host } from './host/host.js'
+import type { Host, HostTimer } from './host/host.js'
 
 const AGAIN_MS = 1000
+/**
+ * After each command the manager checks all assignments, so a command for each of them would take quadratic time. A
+ * successful assignment therefore waits for those that are still running: 1 ms for this many assignments in the model.
+ */
+const ASSIGNMENTS_PER_MS = 10
+
+type Answer = Extract<AmfCommand, { do: 'answer' }>
 
 interface OrderError extends Error, Partial<KillNotice> {
   readonly doubt?: CleanupDoubt
@@ -21,6 +28,10 @@ export class OrderRunner {
   readonly #components: NodeComponents
   /** The numbers of the orders that this agent has started to execute. */
   readonly #begun = new Set<number>()
+  /** The assignments in progress, and the successful ones that wait for them, by the numbers of their orders. */
+  readonly #assigning = new Set<number>()
+  #assigned: number[] = []
+  #batchTimer: HostTimer | undefined
   #isClosed = false
 
   constructor(host: Host, access: ManagerAccess, components: NodeComponents) {
@@ -49,6 +60,8 @@ export class OrderRunner {
 
   forgetAll(): void {
     this.#begun.clear()
+    this.#assigning.clear()
+    this.#sendAssigned()
   }
 
   /** Results are no longer repeated. */
@@ -58,6 +71,7 @@ export class OrderRunner {
 
   async #execute(order: AmfOrder): Promise<void> {
     const { number } = order
+    if (order.kind === 'assign') this.#assigning.add(number)
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
       ({ message, doubt, isLaunched, isKillDue }: OrderError) => ({
@@ -68,10 +82,36 @@ export class OrderRunner {
         ...(isKillDue && { isKillDue }),
       }),
     )
+    if (this.#assigning.delete(number) && answer.isDone) this.#batch(number)
+    else {
+      // Results keep their order.
+      this.#sendAssigned()
+      this.#send({ do: 'answer', number, ...answer })
+    }
+  }
+
+  #batch(number: number): void {
+    this.#assigned.push(number)
+    const context = AmfManager.contextOf(this.#access.manager)
+    const waitMs = context?.has('batchedAnswers') ? Math.floor(context.state.parts.size / ASSIGNMENTS_PER_MS) : 0
+    if (waitMs === 0 || this.#assigning.size === 0) this.#sendAssigned()
+    else this.#batchTimer ??= this.#host.setTimeout(() => this.#sendAssigned(), waitMs)
+  }
+
+  #sendAssigned(): void {
+    this.#host.clearTimer(this.#batchTimer)
+    this.#batchTimer = undefined
+    const [number, ...others] = this.#assigned
+    this.#assigned = []
+    if (number !== undefined) this.#send({ do: 'answer', number, isDone: true, ...(others.length > 0 && { others }) })
+  }
+
+  async #send(answer: Answer): Promise<void> {
+    const numbers = [answer.number, ...(answer.others ?? [])]
     // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
     do {
-      if (await this.#access.submit({ do: 'answer', number, ...answer }).catch(() => undefined)) return
+      if (await this.#access.submit(answer).catch(() => undefined)) return
       await this.#host.pause(AGAIN_MS, { ref: false })
-    } while (this.#begun.has(number) && !this.#isClosed)
+    } while (numbers.some(number => this.#begun.has(number)) && !this.#isClosed)
   }
 }

@@ -55,6 +55,7 @@ const FIELD_RULES = new Map<
   ['needsCopy', 'requiredCopies'],
   ['unprobed', 'requiredCopies'],
   ['lacksModel', 'requiredCopies'],
+  ['others', 'batchedAnswers'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

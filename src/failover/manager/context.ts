@@ -25,8 +25,6 @@ import {
 
 type Owned = Partial<Pick<PartState, 'unit' | 'component' | 'instance'>>
 
-const NONE: readonly PartState[] = []
-
 export class ManagerContext {
   readonly catalog: Catalog
   readonly state: AmfState
@@ -37,7 +35,9 @@ export class ManagerContext {
   isChanged = false
   featureLevel: number
   /** The parts of each unit, component and instance, keyed by distinguished name. */
-  readonly #owned = new Map<string, PartState[]>()
+  readonly #owned = new Map<string, Set<PartState>>()
+  /** Copies of those sets, made when they are read. A caller may iterate over one while it drops parts. */
+  readonly #lists = new Map<string, readonly PartState[]>()
 
   constructor(catalog: Catalog, state: AmfState, featureLevel = FEATURE_LEVEL) {
     this.featureLevel = featureLevel
@@ -188,16 +188,16 @@ export class ManagerContext {
   partsOf({ unit, component, instance }: Owned): readonly PartState[] {
     // An instance has few parts, while a unit or a component may have parts of all instances.
     const name = instance ?? component ?? unit!
-    const parts = this.#owned.get(name) ?? NONE
+    if (!this.#lists.has(name)) this.#lists.set(name, [...(this.#owned.get(name) ?? [])])
+    const parts = this.#lists.get(name)!
     if (name === (unit ?? component ?? instance)) return parts
     return parts.filter(part => part.unit === (unit ?? part.unit) && part.component === (component ?? part.component))
   }
 
   #own(part: PartState): void {
     for (const name of [part.unit, part.component, part.instance]) {
-      const parts = this.#owned.get(name)
-      if (parts === undefined) this.#owned.set(name, [part])
-      else parts.push(part)
+      this.#owned.set(name, (this.#owned.get(name) ?? new Set<PartState>()).add(part))
+      this.#lists.delete(name)
     }
   }
 
@@ -209,9 +209,8 @@ export class ManagerContext {
   dropPart(part: PartState): void {
     this.state.parts.delete(partKey(part))
     for (const name of [part.unit, part.component, part.instance]) {
-      // Build a new list, because a caller may be iterating over the old one.
-      const left = this.#owned.get(name)?.filter(each => each !== part) ?? []
-      this.#owned.set(name, left)
+      this.#owned.get(name)?.delete(part)
+      this.#lists.delete(name)
     }
   }
 

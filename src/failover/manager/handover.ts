@@ -24,6 +24,8 @@ export class Handover {
   readonly #context: ManagerContext
   /** The planned HA state of each part in the group being processed. */
   #wants: ReadonlyMap<PartState, HaState> = new Map()
+  /** The results of `#hasConflict` in the current phase. */
+  readonly #conflicts = new Map<string, boolean>()
 
   constructor(context: ManagerContext) {
     this.#context = context
@@ -36,13 +38,18 @@ export class Handover {
     this.#notePrecedence(group)
     const waiting = new Set(group.instances.filter(instance => !this.#hasWhatItNeeds(instance)))
     this.#wants = new Map(group.instances.flatMap(instance => this.#partsOf(group, instance, waiting.has(instance))))
-    for (const [part, want] of this.#wants) this.#stepPart(part, want, 'active')
+    this.#stepParts('active')
     // Assign standbys only when no activation is in progress.
     const isActivating = [...this.#wants].some(
       ([{ state, mayBeActive, order }, want]) =>
         state !== 'active' && (mayBeActive || (want === 'active' && order !== undefined)),
     )
-    if (!isActivating) for (const [part, want] of this.#wants) this.#stepPart(part, want, 'standby')
+    if (!isActivating) this.#stepParts('standby')
+  }
+
+  #stepParts(phase: 'active' | 'standby'): void {
+    this.#conflicts.clear()
+    for (const [part, want] of this.#wants) this.#stepPart(part, want, phase)
   }
 
   /**
@@ -283,14 +290,25 @@ export class Handover {
   #mustGiveUpOthers(component: string): boolean {
     const hasBothRoles = this.#hasBothRoles(component)
     const isStandby = ({ state, order }: PartState) => state !== 'none' || order !== undefined
-    return this.#context
-      .partsOf({ component })
-      .some(part => this.#wants.get(part) !== 'active' && (part.mayBeActive || (!hasBothRoles && isStandby(part))))
+    return this.#hasConflict(
+      component,
+      part => this.#wants.get(part) !== 'active' && (part.mayBeActive || (!hasBothRoles && isStandby(part))),
+    )
   }
 
   #mayStandBy({ component }: PartState): boolean {
     // rule: no-standby-while-active
-    return this.#hasBothRoles(component) || !this.#context.partsOf({ component }).some(part => part.mayBeActive)
+    return this.#hasBothRoles(component) || !this.#hasConflict(component, part => part.mayBeActive)
+  }
+
+  /**
+   * Each phase has one test. A preinstantiable component may have thousands of parts, and is tested once: its parts are
+   * only ordered here, and no order of a phase changes the result of that phase's test.
+   */
+  #hasConflict(component: string, test: (part: PartState) => boolean): boolean {
+    const result = this.#conflicts.get(component) ?? this.#context.partsOf({ component }).some(test)
+    if (this.#context.catalog.components.get(component)!.isPreinstantiable) this.#conflicts.set(component, result)
+    return result
   }
 
   #hasBothRoles(component: string): boolean {

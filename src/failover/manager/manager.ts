@@ -103,6 +103,11 @@ export type AmfCommand =
        * @internal
        */
       readonly isLaunched?: boolean
+      /**
+       * Further orders to assign work, which have succeeded like this one.
+       * @internal
+       */
+      readonly others?: readonly number[]
     } & ReportedDoubt)
   /** Reports a component failure. `reason` is human-readable text. */
   | {

@@ -155,7 +155,7 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
 
 function answered(
   context: ManagerContext,
-  { number, isDone, isLaunched, ...rest }: AmfCommand & { do: 'answer' },
+  { number, isDone, isLaunched, others = [], ...rest }: AmfCommand & { do: 'answer' },
 ): AmfAnswer {
   for (const component of context.catalog.components.values()) {
     if (context.component(component).order?.number !== number) continue
@@ -164,17 +164,17 @@ function answered(
     lifecycleOf(context).answered(component, isDone, decodeDoubt(rest))
     return DONE
   }
-  for (const part of context.state.parts.values()) {
-    const { order } = part
-    if (order?.number !== number) continue
+  const numbers = new Set([number, ...(isDone ? others : [])])
+  const parts = [...context.state.parts.values()].filter(({ order }) => order && numbers.has(order.number))
+  for (const part of parts) {
+    const { to } = part.order!
     part.order = undefined
     if (isDone) {
-      part.state = order.to
-      part.mayBeActive = order.to === 'active'
+      part.state = to
+      part.mayBeActive = to === 'active'
     } else new ErrorHandling(context).failed(context.catalog.components.get(part.component)!, 'no_recommendation')
-    return DONE
   }
-  return amfRefused('the order is out of date')
+  return parts.length > 0 ? DONE : amfRefused('the order is out of date')
 }
 
 function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & { do: 'time' }): AmfAnswer {

@@ -173,6 +173,8 @@ export const RULE_LEVELS = {
   earlyRelease: V0_5_LEVEL,
   /** An agent runs changed programs in place of a standby, before a load applies them. */
   programTrials: V0_6_LEVEL,
+  /** One command reports the success of several assignments. */
+  batchedAnswers: V0_6_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

@@ -302,14 +302,14 @@ export class NodeComponents {
       case 'assign': {
         const { to, isGraceful, instance, part } = order
         const work = this.#workOf(instance, part)
-        const state = this.#access.manager.state!
-        const before = this.#history.before(state, dn, workNameOf(work))
+        const context = AmfManager.contextOf(this.#access.manager)!
+        const before = this.#history.before(context, dn, workNameOf(work))
         const unit = unitDnOf(dn)
-        const standbyRank = to === 'standby' ? standbyRankOf(state, { unit, instance }) : 0
+        const standbyRank = to === 'standby' ? standbyRankOf(context, { unit, instance }) : 0
         // A proxy may outlive its component without a call that ends the role.
         const role =
           to === 'active' && this.#aware.has(dn)
-            ? activeRoleOf(state, this.#access.stateId ?? '', dn, workNameOf(work), order.number)
+            ? activeRoleOf(context, this.#access.stateId ?? '', dn, workNameOf(work), order.number)
             : undefined
         return program.assign({ work, to, isGraceful, standbyRank, ...before, ...(role && { role }) })
       }

@@ -3,6 +3,7 @@
 
 import { markDigestOf } from '../../../coordination/fencing/process-roles.js'
 import type { ActiveRole } from '../../../coordination/fencing/role-marks.js'
+import { assignmentsOf } from '../../manager/assignment.js'
 import type { ManagerContext } from '../../manager/context.js'
 import type { AmfState, PartState } from '../../manager/state.js'
 import type { ActiveTransition, ProtectionMember } from './component-frames.js'
@@ -11,42 +12,47 @@ export function workNameOf({ instance, part }: Pick<PartState, 'instance' | 'par
   return `safCsi=${part},${instance}`
 }
 
+function instanceOf(work: string): string {
+  return work.slice(work.lastIndexOf(',safSi=') + 1)
+}
+
+function holdersOf(context: ManagerContext, work: string): readonly PartState[] {
+  return context.partsOf({ instance: instanceOf(work) }).filter(part => workNameOf(part) === work)
+}
+
 /** Returns the components assigned to a component service instance, or undefined if it is not configured. */
 export function protectionGroupOf(context: ManagerContext, work: string): readonly ProtectionMember[] | undefined {
-  const { catalog, state } = context
-  const instance = work.slice(work.lastIndexOf(',safSi=') + 1)
-  const configured = catalog.instances.get(instance)?.instance.parts ?? []
+  const instance = instanceOf(work)
+  const configured = context.catalog.instances.get(instance)?.instance.parts ?? []
   if (!configured.some(({ name }) => workNameOf({ instance, part: name }) === work)) return undefined
-  return context.partsOf({ instance }).flatMap(part => {
-    if (workNameOf(part) !== work || part.state === 'none') return []
+  return holdersOf(context, work).flatMap(part => {
+    if (part.state === 'none') return []
     const isQuiescing = part.state === 'active' && part.order?.to === 'quiesced' && part.order.isGraceful
-    const standbyRank = part.state === 'standby' ? standbyRankOf(state, part) : 0
+    const standbyRank = part.state === 'standby' ? standbyRankOf(context, part) : 0
     return [{ component: part.component, state: isQuiescing ? 'quiescing' : part.state, standbyRank }]
   })
 }
 
 /** The standby rank: 1 for the first standby to take over, including during the takeover. */
-export function standbyRankOf({ plans }: AmfState, { unit, instance }: Pick<PartState, 'unit' | 'instance'>): number {
-  const comma = unit.indexOf(',')
-  const plan = plans.get(unit.slice(comma + 1)) ?? []
-  const planned = plan.find(each => `safSu=${each.unit}` === unit.slice(0, comma) && isNamed(instance, each.instance))
-  return planned?.standbyRank || 1
-}
-
-function isNamed(instance: string, name: string): boolean {
-  return instance.startsWith(`safSi=${name},`)
+export function standbyRankOf(
+  { catalog, state }: ManagerContext,
+  { unit, instance }: Pick<PartState, 'unit' | 'instance'>,
+): number {
+  const { groupDn, instance: configured } = catalog.instances.get(instance)!
+  const planned = assignmentsOf(state.plans.get(groupDn), configured.name)
+  return planned.find(each => `safSu=${each.unit},${groupDn}` === unit)?.standbyRank || 1
 }
 
 /** The role of a component that the order with this number makes active. `stateId` identifies the manager's state. */
 export function activeRoleOf(
-  { parts }: AmfState,
+  context: ManagerContext,
   stateId: string,
   component: string,
   work: string,
   number: number,
 ): ActiveRole {
-  const peers = [...parts.values()]
-    .filter(part => part.mayBeActive && part.component !== component && workNameOf(part) === work)
+  const peers = holdersOf(context, work)
+    .filter(part => part.mayBeActive && part.component !== component)
     .map(part => markDigestOf(part.component))
   return { work: markDigestOf(work), holder: markDigestOf(component), origin: markDigestOf(stateId), number, peers }
 }
@@ -66,8 +72,8 @@ export class ActiveHistory {
   }
 
   /** Describes the previously active component, for a component that is about to receive the work. */
-  before({ parts }: AmfState, component: string, work: string): ActiveBefore {
-    const others = [...parts.values()].filter(part => part.component !== component && workNameOf(part) === work)
+  before(context: ManagerContext, component: string, work: string): ActiveBefore {
+    const others = holdersOf(context, work).filter(part => part.component !== component)
     const active = others.find(({ state }) => state === 'active')
     if (active !== undefined) return { activeName: active.component, transition: 'still_active' }
     const last = this.#last.get(work)
