@@ -118,6 +118,7 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     assert.deepEqual(sent, [false, true, true])
     await healthReaches(cluster.host(2), /^3 UNKNOWN: .* because this node runs C corosync/)
     await healthReaches(cluster.host(2), /^0 OK: without node 1/, '--without', '1')
+    await healthReaches(cluster.host(1), /^0 OK: .*one-way faults on nodes 2 \(n2\) and 3 \(n3\)/, '--without', '4')
   })
 
   it("works with the original manuals' file, on redundant rings", async t => {
@@ -276,7 +277,8 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
       const rule = `ip saddr ${cluster.host(1).address()} ${dropped} drop`
       const table = `table ip fault { chain in { type filter hook input priority 0; ${rule}; }; }`
       assert.equal((await cluster.host(3).run('nft', [table])).stderr, '')
-      await healthReaches(cluster.host(2), /UNKNOWN: .*node 3 \(n3\) has no link to node 1/, '--without', '2')
+      await pause(HEARD_MS)
+      assert.match(await healthOn(cluster.host(2), '--without', '2'), /UNKNOWN: .*node 3 \(n3\) has no link to node 1/)
       await healthReaches(cluster.host(2), /^1 WARNING: node 3 \(n3\) gets no packets from node 1/)
     })
   }
@@ -293,6 +295,27 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     await healthReaches(cluster.host(3), /^1 WARNING: node 3 \(n3\) is in a crash loop/)
     assert.match(await healthOn(cluster.host(3), '--without', '2'), /^3 UNKNOWN: .*a crash loop of node 3/)
     assert.match(await healthOn(cluster.host(1), '--without', '3'), /^0 OK/)
+  })
+
+  it('keeps the active node of five running while its standby is in a crash loop', async t => {
+    const cluster = await ServiceCluster.create([...OURS, 'ours', 'ours'], { more: 'amf {\nmode: enabled\n}' })
+    t.after(() => cluster.down())
+    const file = join(cluster.host(1).directory, 'amf.conf')
+    writeFileSync(
+      file,
+      'fencing = none\nservice = web {\nnodes = n1 n5\ncomponent = c {\nrun = /bin/sleep 1000\n}\n}\n',
+    )
+    const start = (node: number) =>
+      cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${file}`, ...daemonCommand('ours')])
+    for (const node of cluster.nodes) start(node)
+    await healthReaches(cluster.host(1), /^0 OK/, '--without', '1')
+    for (let i = 0; i < 3; i++) {
+      await cluster.stop(5, 'SIGKILL')
+      await cluster.settled([1, 2, 3, 4])
+      start(5)
+      await cluster.settled()
+    }
+    await healthReaches(cluster.host(1), /^3 UNKNOWN: [^\n]*a crash loop of node 5[^\n]*$/, '--without', '1')
   })
 
   it('warns of a quorum device on a node, and keeps that node running', async t => {

@@ -13,7 +13,7 @@ import {
   amfCommand,
 } from '../../../src/failover/manager/manager.js'
 import type { AmfOwner, CleanupDoubt } from '../../../src/failover/manager/state.js'
-import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
+import { hasRule, V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { AmfWork } from './amf-work.js'
 
 /** The outcome of an order: undefined for success, `hangs` for a timeout. */
@@ -40,6 +40,8 @@ interface WorldNode {
   readonly begun: Set<number>
   /** The earliest time at which the node's next command is delivered. */
   toldUntil: number
+  /** The further results of the node's last command, if that reports a successful assignment and is in flight. */
+  batch?: { readonly session: number | undefined; readonly others: number[] } | undefined
   /** The time of the node's last heartbeat. */
   aliveAt: number
 }
@@ -166,6 +168,7 @@ export class AmfWorld {
   #say(node: WorldNode, command: AmfCommand, done: () => void = () => {}): void {
     const { id: nodeId, pid, session } = node
     if (session === undefined) return
+    node.batch = undefined
     const submit = () => {
       if (node.session !== session) return
       const { isDone, isInMaintenance } = this.submit(command, { nodeId, pid })
@@ -342,8 +345,20 @@ export class AmfWorld {
       if (node.session !== session) return
       this.#note(`${wordsOf(order)}${isDone ? '' : ` ${outcome ?? 'fails'}`}`)
       const doubt = order.kind === 'cleanup' && !isDone ? this.doubtOf() : undefined
-      this.#say(node, { do: 'answer', number: order.number, isDone, doubt })
+      if (isDone && order.kind === 'assign' && hasRule(this.#level, 'batchedAnswers'))
+        this.#assigned(node, order.number)
+      else this.#say(node, { do: 'answer', number: order.number, isDone, doubt })
     })
+  }
+
+  /** Adds the result to the previous one while that is in flight, as the agent of a large model does. */
+  #assigned(node: WorldNode, number: number): void {
+    if (node.batch?.session === node.session && node.toldUntil > this.now) node.batch!.others.push(number)
+    else {
+      const others: number[] = []
+      this.#say(node, { do: 'answer', number, isDone: true, others })
+      node.batch = { session: node.session, others }
+    }
   }
 
   /** True if the manager plans to make the component active for this work too. */

@@ -10,7 +10,7 @@ const PACEMAKER_GROUP = /^crmd\0?$/
 export async function uncheckedText({ cpg }: ExplainSession, view: ClusterView, always: string): Promise<string> {
   const hasPacemaker = (await cpg.processes()).some(({ group }) => PACEMAKER_GROUP.test(group))
   const older = view.members.filter(nodeId => view.reports.get(nodeId)?.faults === undefined)
-  const lacking = `host names, failover and earlier link failures on ${nodesOf(view, older)} (0.5.0 or C corosync)`
+  const lacking = `host names, failover, earlier link failures and one-way faults on ${nodesOf(view, older)} (0.5.0 or C corosync)`
   const parts = [
     ...(hasPacemaker ? ["Pacemaker's resources (run crm_mon)"] : []),
     ...(older.length > 0 ? [lacking] : []),
