@@ -10,7 +10,7 @@ import type { MapValue } from '../engine/config/map.js'
 import type { Configuration } from '../engine/config/types.js'
 import type { HostInspection } from '../runtime/executive/node-reporter.js'
 import { isOnHost } from '../runtime/executive/own-address.js'
-import { findUnwritableFolder } from '../runtime/executive/unwritable-folder.js'
+import { inspectFolders } from '../runtime/executive/state-folders.js'
 import type { HostFault } from '../runtime/observe/member-report.js'
 import { deadProgramFaults, loopbackFault, modelFileFaults, movedNameFaults } from './host-faults.js'
 
@@ -50,16 +50,16 @@ export class HostInspector {
         this.#reading = undefined
       })
     const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), FILE_MS).unref())
-    const [loaded, server, arbiter, unwritableFolder, dead] = await Promise.all([
+    const [loaded, server, arbiter, ofFolders, dead] = await Promise.all([
       Promise.race([this.#reading, late]),
       this.#inspectServer(),
       inspectArbiter(new Map(this.#given)),
       readMarker(configuredFolderIn(this.#start.stateDir, this.#start)).then(marker =>
-        findUnwritableFolder(marker?.folders ?? []),
+        inspectFolders(marker?.folders ?? []),
       ),
       deadProgramFaults(this.#start),
     ])
-    const found = { ...server, ...arbiter, unwritableFolder }
+    const found = { ...server, ...arbiter, ...ofFolders }
     const faults = [...dead, ...(server.faults ?? [])]
     if (typeof loaded !== 'object') return { ...found, file: loaded, faults }
     const file = { given: loaded.given, key: loaded.crypto?.key ?? loaded.legacyWire?.security?.key }

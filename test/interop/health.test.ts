@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { HEARD_MS } from '../../src/engine/node/survey.js'
 import { PREVIOUS_RELEASE, previousBuild } from '../support/releases/release.js'
 import { healthOn, healthReaches, toolOn } from '../support/testbed/health.js'
@@ -14,6 +15,7 @@ import { ShellSite } from '../support/testbed/shell-site.js'
 import { type Host, interopSkip, until } from '../support/testbed/testbed.js'
 
 const OURS = ['ours', 'ours', 'ours'] as const
+const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const HEALTHY = /^0 OK: 3 nodes/
 /** A frozen node stays a member throughout the test, while its links fail quickly. */
 const PATIENT_TIMERS = `token: 120000\nhold: 200\ntoken_retransmit: 300
@@ -247,7 +249,12 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     for (const node of cluster.nodes)
       cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${file}`, ...daemonCommand('ours')])
     await healthReaches(two, /^0 OK: .*have their replicas/)
-    const allowed = await healthReaches(two, /^0 OK: .*Not checked: whether a standby can start/, '--without', '1')
+    const allowed = await healthReaches(
+      two,
+      /^0 OK: .*Not checked: whether its services can stop, and start/,
+      '--without',
+      '1',
+    )
     const script = "fetch('http://127.0.0.1:9644/explain/health?without=1').then(r => r.text()).then(console.log)"
     assert.equal(`0 ${(await two.run(process.execPath, ['-e', script], 30_000)).stdout.trimEnd()}`, allowed)
   })
@@ -316,6 +323,36 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
       await cluster.settled()
     }
     await healthReaches(cluster.host(1), /^3 UNKNOWN: [^\n]*a crash loop of node 5[^\n]*$/, '--without', '1')
+  })
+
+  it('notices stopped coordination servers beside the agents, and a volume that has just filled', async t => {
+    const cluster = await ServiceCluster.create(OURS, { more: 'amf {\nmode: enabled\n}' })
+    t.after(() => cluster.down())
+    const [one, three] = [cluster.host(1), cluster.host(3)]
+    const file = join(one.directory, 'amf.conf')
+    writeFileSync(
+      file,
+      'fencing = none\nservice = web {\nnodes = n1 n3\ncomponent = c {\nrun = /bin/sleep 1000\n}\n}\n',
+    )
+    assert.equal((await three.run('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'state', '/var/lib/corosync'])).code, 0)
+    for (const node of cluster.nodes)
+      cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${file}`, ...daemonCommand('ours')])
+    await cluster.settled()
+    const servers = cluster.nodes.map(node => cluster.host(node).spawn(process.execPath, [SERVICES, 'serve']))
+    await healthReaches(one, /^0 OK: .*the coordination services are ready/)
+    assert.equal((await toolOn(one, 'corosync-services', 'set', 'm', 'k', '1')).code, 0)
+    await healthReaches(one, /^0 OK/, '--without', '2')
+
+    await three.run('dd', ['if=/dev/zero', 'of=/var/lib/corosync/filler', 'bs=1M'])
+    assert.match(await healthOn(one, '--without', '2'), /CRITICAL: .*need node 3 \(n3\), where the volume is full/)
+    await three.run('rm', ['/var/lib/corosync/filler'])
+    await healthReaches(one, /^0 OK/)
+
+    await servers[0]!.stop()
+    await healthReaches(one, /^1 WARNING: node 1 \(n1\) has no replica/m)
+    await Promise.all(servers.slice(1).map(server => server.stop()))
+    assert.match(await healthOn(one), /^2 CRITICAL: no coordination server runs/)
+    assert.match(await healthOn(one, '--without', '2'), /^2 CRITICAL: .*services would be down, as now/)
   })
 
   it('warns of a quorum device on a node, and keeps that node running', async t => {

@@ -25,7 +25,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ApplicationReplica } from '../../replication/registry.js'
 import { failoverReport } from '../../runtime/observe/availability-reading.js'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
-import type { HostFault, ServiceReport } from '../../runtime/observe/member-report.js'
+import { FULL_VOLUME, type ServiceReport } from '../../runtime/observe/member-report.js'
 import {
   type ApplicationReading,
   type Durations,
@@ -65,13 +65,6 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   )
   // `localeCompare` would load the collation tables of ICU.
   return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
-}
-
-export const FULL_VOLUME: HostFault = {
-  status: 'warning',
-  kind: 'storage',
-  summary: 'the volume of the stored state is full',
-  remedy: 'make room there before you restart that node',
 }
 
 /** The services of this process, for its node's report to a health check. */

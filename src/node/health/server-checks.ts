@@ -6,16 +6,10 @@ import { NEARLY_FULL } from '../../coordination/quota/service-space.js'
 import { SERVER_VERSION, STOP_QUERY } from '../../coordination/server-connection/server-frames.js'
 import { askServer } from '../../coordination/server-connection/server-requests.js'
 import { warningLines } from '../../coordination/service/service-status.js'
-import type { ServiceReport } from '../../runtime/observe/member-report.js'
+import { FULL_VOLUME, type ServiceReport } from '../../runtime/observe/member-report.js'
 import { REPLICA_PREFIX, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
-import {
-  absentServerReadings,
-  FULL_VOLUME,
-  RESTART_REPLY_MS,
-  serverReadings,
-  serverRestartProblems,
-} from './replicas.js'
+import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
 import { reasonLines } from './standing.js'
 
 export function serverChecks(ipcPrefix: string): ServiceChecks {

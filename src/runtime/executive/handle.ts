@@ -32,8 +32,8 @@ import {
 } from './protocol.js'
 import { RingIdWriter } from './ring-id-writer.js'
 import { type ExecutiveSetup, ringIdFileName } from './setup.js'
+import { inspectFolders } from './state-folders.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
-import { findUnwritableFolder } from './unwritable-folder.js'
 
 /** The additional events that the embedded library listens for. */
 export interface EmbeddedListener extends ExecutiveListener {
@@ -280,7 +280,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     const ofEmbeddedNode = async (): Promise<HostInspection> => ({
       file: undefined,
       problems: [],
-      unwritableFolder: await findUnwritableFolder(folders),
+      ...(await inspectFolders(folders)),
       ...this.#listener.reportServices?.(),
     })
     const found = await (this.#listener.tasks?.inspectHost?.() ?? ofEmbeddedNode()).catch(() => undefined)

@@ -12,6 +12,7 @@ import {
   ANY_VALUE,
   DIGEST_MARK,
   type FileState,
+  FULL_VOLUME,
   type MemberReport,
   type TroubledLink,
 } from '../observe/member-report.js'
@@ -53,6 +54,7 @@ export interface HostInspection
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
   readonly unwritableFolder?: string | undefined
+  readonly isVolumeFull?: boolean
   readonly lacksFencing?: boolean
   /** Undefined if the inspection has failed. */
   readonly problems: readonly string[] | undefined
@@ -135,7 +137,7 @@ export class NodeReporter implements Reporter {
       ...(this.#inspection?.lacksFencing && { lacksFencing: true }),
       unwritableFolder: this.#inspection?.unwritableFolder?.slice(0, PROBLEM_LENGTH_MAX),
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
-      faults: (this.#inspection?.faults ?? [])
+      faults: [...(this.#inspection?.faults ?? []), ...(this.#inspection?.isVolumeFull ? [FULL_VOLUME] : [])]
         .slice(0, FAULTS_MAX)
         .map(fault => ({ ...fault, summary: fault.summary.slice(0, PROBLEM_LENGTH_MAX) })),
       flappingLinks: this.#flappingLinks().slice(0, FLAPPING_LINKS_MAX),

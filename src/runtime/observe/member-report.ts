@@ -43,6 +43,13 @@ export interface MemberReport {
   readonly soleServices?: readonly string[] | undefined
 }
 
+export const FULL_VOLUME: HostFault = {
+  status: 'warning',
+  kind: 'storage',
+  summary: 'the volume of the stored state is full',
+  remedy: 'make room there before you restart that node',
+}
+
 /** The part of a report that comes from the replicas and the availability manager of a node. */
 export type ServiceReport = Pick<
   MemberReport,

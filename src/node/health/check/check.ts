@@ -12,6 +12,7 @@ import { reportFindings } from './report-findings.js'
 import { ringFindings } from './ring-findings.js'
 import {
   fencingFindings,
+  isOfServer,
   replicaNodes,
   type ServiceChecks,
   type ServiceProblems,
@@ -81,9 +82,7 @@ async function checkAll(session: ExplainSession, services: ServiceChecks, progre
     ...(replicas.size > 0 ? [`the coordination services ${state.isProbed ? 'are ready' : UNPROBED}`] : []),
     ...names.map(name => `${name} is ready`),
   ]
-  // An embedded node does not list the groups of the services that no application has used.
-  const isEmbedded = view.reports.get(view.localNodeId ?? 0)?.file.state === 'none'
-  const areStopped = isWorking && replicas.size === 0 && !isEmbedded && (!state.isProbed || state.isBlocked)
+  const areStopped = isWorking && replicas.size === 0 && !isEmbedded(view) && (!state.isProbed || state.isBlocked)
   const stopped = areStopped ? await stoppedServiceFindings(session, view) : []
   const ofServices = [...stopped, ...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
   return healthResult(
@@ -117,8 +116,14 @@ async function look(session: ExplainSession): Promise<Look> {
   const findings = [...(await ringFindings(session, view)), ...reportFindings(view, await ownLinks(session, view))]
   // The group service does not answer while a ring forms.
   const isWorking = view.quorum !== undefined && view.forming === undefined && view.silent.length === 0
-  const replicas = isWorking ? await replicaNodes(session) : new Map<string, readonly number[]>()
+  const all = isWorking ? [...(await replicaNodes(session))] : []
+  const replicas = new Map(all.filter(([service]) => isEmbedded(view) || isOfServer(service)))
   return { view, findings, replicas, isWorking }
+}
+
+/** An embedded node does not list the groups of the services that no application has used. */
+function isEmbedded({ reports, localNodeId = 0 }: ClusterView): boolean {
+  return reports.get(localNodeId)?.file.state === 'none'
 }
 
 /** A daemon without surveys still shows which of its own links are down. */

@@ -147,6 +147,6 @@ export function wordFor(nodeIds: readonly unknown[], one: string, several: strin
 /** Groups the nodes that have the same text. */
 export function nodesByText(texts: Iterable<readonly [nodeId: number, text: string]>): ReadonlyMap<string, number[]> {
   const groups = new Map<string, number[]>()
-  for (const [nodeId, text] of texts) groups.set(text, [...(groups.get(text) ?? []), nodeId])
+  for (const [nodeId, text] of texts) groups.set(text, [...new Set([...(groups.get(text) ?? []), nodeId])])
   return groups
 }

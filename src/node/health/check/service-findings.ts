@@ -1,7 +1,7 @@
 // The findings about the coordination services. In: the checks of the queried node, the process groups, and the
 // members' reports. Out: findings. It starts no service, and opens no replica.
 
-import { REPLICATED_SERVICES } from '../../../base/service-traits.js'
+import { REPLICATED_SERVICES, traitsOf } from '../../../base/service-traits.js'
 import { HOST_REPORTS_KEY, parseHostReports } from '../../../base/wire/host-report.js'
 import { FENCING_CHOICE } from '../../../engine/config/amf/fencing-declaration.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
@@ -60,13 +60,18 @@ export async function replicaNodes({ cpg }: ExplainSession): Promise<ReadonlyMap
   )
 }
 
+/** An availability agent keeps its own replica after the coordination server of its host has stopped. */
+export function isOfServer(service: string): boolean {
+  return traitsOf(service).kind !== 'availability'
+}
+
 /** The members whose hosts have stored a state of the coordination services. */
 export async function nodesWithState({ stats }: ExplainSession): Promise<readonly number[]> {
   const reports = parseHostReports(String((await stats.get(HOST_REPORTS_KEY))?.value ?? ''))
   return [...reports].filter(([, { hasStoredState }]) => hasStoredState).map(([nodeId]) => nodeId)
 }
 
-/** For a ring without any replica. Servers that were stopped cleanly leave only their stored state behind. */
+/** For a ring without any replica of a server. Servers that were stopped cleanly leave only their stored state behind. */
 export async function stoppedServiceFindings(session: ExplainSession, view: ClusterView): Promise<Finding[]> {
   const nodeIds = await nodesWithState(session)
   if (nodeIds.length === 0) return []

@@ -25,8 +25,7 @@ import {
 } from './cluster-view.js'
 import { type Finding, type HealthResult, healthResult } from './findings.js'
 import { SEE_MEMBERSHIP } from './ring-findings.js'
-import { nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
-
+import { isOfServer, nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
 import { uncheckedText } from './unchecked.js'
 
 const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
@@ -96,10 +95,16 @@ export async function checkStop(
     else if (majority === 'unknown')
       findings.push(finding('unknown', 'replicas', `the majority of ${service} is unknown: ${reason}`, KEEP_RUNNING))
   }
-  const unwritable = neededUnwritable(view, others)
-  if (replicas.size > 0 && unwritable.length > 0) {
-    const text = `the coordination services would need ${nodesOf(view, unwritable)}, where no file can be created`
-    findings.push(finding('critical', 'storage', text, KEEP_RUNNING))
+  const isFull = (id: number): boolean => view.reports.get(id)?.faults?.some(({ kind }) => kind === 'storage') === true
+  const unusable: readonly [string, (id: number) => boolean][] = [
+    ['no file can be created', id => view.reports.get(id)?.unwritableFolder !== undefined],
+    // The stop of a node without room takes no room away.
+    ['the volume is full', id => isFull(id) && !isFull(nodeId)],
+  ]
+  const needed = neededAmong(view, others, id => replicas.size > 0 && unusable.some(([, test]) => test(id)))
+  for (const [fault, test] of unusable) {
+    const text = `the coordination services would need ${nodesOf(view, needed.filter(test))}, where ${fault}`
+    if (needed.some(test)) findings.push(finding('critical', 'storage', text, KEEP_RUNNING))
   }
   const isUnknown = 'the majority of the coordination services is unknown'
   if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
@@ -109,7 +114,8 @@ export async function checkStop(
     const text = `${isUnknown}, because no coordination server answers on this host`
     findings.push(finding('unknown', 'services', text, remedy))
   }
-  if (replicas.size === 0 && judged.length === applications.length && (await nodesWithState(session)).length > 0) {
+  const running = [...replicas.keys(), ...[...verdicts, ...unused].map(({ service }) => service)]
+  if (!running.some(isOfServer) && (await nodesWithState(session)).length > 0) {
     findings.push(finding('critical', 'services', 'the coordination services would be down, as now', KEEP_RUNNING))
   }
   const reliesOnDevice = lack === undefined && whyNoQuorum(view, quorum, others, false) !== undefined
@@ -141,7 +147,7 @@ export async function checkStop(
   ]
   const names = applications.map(({ service }) => service)
   const arbiter = reliesOnDevice && report?.hostsArbiter === undefined ? 'whether that host runs corosync-qnetd; ' : ''
-  const standby = report?.hasFailover ? 'whether a standby can start its services; ' : ''
+  const standby = report?.hasFailover ? 'whether its services can stop, and start on a standby; ' : ''
   const unchecked = await uncheckedText(session, view, `${arbiter}${standby}other faults (run plain health)`)
   const why = `${without}, ${kept.join('')}. ${unchecked}`
   return healthResult(findings, why, await uncoveredOf(session, services.uncovered, names))
@@ -177,12 +183,16 @@ function isUnusedEverywhere(view: ClusterView, { service, isUnused }: StopVerdic
   return isUnused === true && view.members.every(hasNoClient)
 }
 
-/** The remaining voters with an unwritable folder, unless the others are a majority. A stop causes an election. */
-function neededUnwritable({ known, reports }: ClusterView, others: readonly number[]): readonly number[] {
+/** The remaining voters that cannot write, unless the others are a majority. A stop causes an election. */
+function neededAmong(
+  { known }: ClusterView,
+  others: readonly number[],
+  cannotWrite: (nodeId: number) => boolean,
+): readonly number[] {
   const voters = known.filter(({ isVoter }) => isVoter).map(({ nodeId }) => nodeId)
   const remaining = others.filter(nodeId => voters.includes(nodeId))
-  const unwritable = remaining.filter(nodeId => reports.get(nodeId)?.unwritableFolder !== undefined)
-  return 2 * (remaining.length - unwritable.length) > voters.length ? [] : unwritable
+  const unusable = remaining.filter(cannotWrite)
+  return 2 * (remaining.length - unusable.length) > voters.length ? [] : unusable
 }
 
 /** The prediction uses the settings of the queried node, but each of the others decides by its own. */

@@ -1,0 +1,33 @@
+// Checks that new files could be written in the state's folders. A replica appends to a log that is already open, so
+// it notices a folder that has become unwritable only in the next election, and a full volume after some seconds.
+
+import { constants } from 'node:fs'
+import { access, readdir, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { HostInspection } from './node-reporter.js'
+
+const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
+
+/** A missing folder has no fault. */
+export async function inspectFolders(
+  folders: readonly string[],
+): Promise<Pick<HostInspection, 'unwritableFolder' | 'isVolumeFull'>> {
+  const volumes = await Promise.all(folders.map(folder => statfs(folder).catch(() => undefined)))
+  // Some FUSE file systems report no size.
+  const isVolumeFull = volumes.some(volume => volume !== undefined && volume.blocks > 0 && volume.bavail === 0)
+  return { unwritableFolder: await findUnwritableFolder(folders), isVolumeFull }
+}
+
+/** The first of these folders, or of their subfolders, that refuses writes. */
+async function findUnwritableFolder(folders: readonly string[]): Promise<string | undefined> {
+  for (const folder of folders) {
+    const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
+    // A mount point has lost+found, which belongs to root.
+    const inner = entries.filter(entry => entry.isDirectory() && entry.name !== 'lost+found')
+    for (const path of [folder, ...inner.map(({ name }) => join(folder, name))]) {
+      const code = await access(path, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code)
+      if (REFUSALS.includes(code)) return path
+    }
+  }
+  return undefined
+}
