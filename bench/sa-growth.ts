@@ -197,7 +197,7 @@ try {
   const node = await startNode(await createCluster())
   const libraries = await new CLibraries(node.host.directory, ['-O2']).install()
   const program = await libraries.compile(SOURCE, '-lais', '-levs')
-  const rows: string[][] = []
+  const rowsByLoad: string[][][] = []
   for (const load of loads) {
     const run = (size: number): Promise<Step[]> =>
       load.model
@@ -207,13 +207,16 @@ try {
     // The small size comes last, because a slow start of V8 there would hide growth.
     if (!load.model) await run(tenth)
     const large = await run(10 * tenth)
-    rows.push(...rowsOf(load.title, 10 * tenth, await run(tenth), large))
+    rowsByLoad.push(rowsOf(load.title, 10 * tenth, await run(tenth), large))
   }
   const times = ['µs at N/10', 'µs at N', 'CPU µs at N/10', 'CPU µs at N', 'CPU ratio']
   const memory = ['server heap at N/10, MB', 'server heap at N, MB', 'daemon at N, MB']
-  const table = figureTable(['items: operation', 'N', ...times, ...memory], rows)
-  console.log(table)
-  if (options.write) recordTable('sa-growth', 'one node in memory; times for one item, and growth of memory', table)
+  const columns = ['items: operation', 'N', ...times, ...memory]
+  console.log(figureTable(columns, rowsByLoad.flat()))
+  const ratioOf = (row: readonly string[]): number => Number(row[columns.indexOf('CPU ratio')])
+  const worst = rowsByLoad.map(rows => rows.toSorted((a, b) => ratioOf(b) - ratioOf(a))[0]!)
+  const how = 'one node in memory; of each kind of item, the operation with the highest ratio'
+  if (options.write) recordTable('sa-growth', how, figureTable(columns, worst))
 } finally {
   await Promise.all(clusters.map(cluster => cluster.down()))
 }
