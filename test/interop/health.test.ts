@@ -120,7 +120,7 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     assert.deepEqual(sent, [false, true, true])
     await healthReaches(cluster.host(2), /^3 UNKNOWN: .* because this node runs C corosync/)
     await healthReaches(cluster.host(2), /^0 OK: without node 1/, '--without', '1')
-    await healthReaches(cluster.host(1), /^0 OK: .*one-way faults on nodes 2 \(n2\) and 3 \(n3\)/, '--without', '4')
+    await healthReaches(cluster.host(1), /^0 OK: .*one-way faults on nodes 2 \(n2\), 3 \(n3\)/, '--without', '4')
   })
 
   it("works with the original manuals' file, on redundant rings", async t => {
