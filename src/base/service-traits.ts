@@ -18,7 +18,7 @@ interface ServiceTraits {
   readonly isExclusive: boolean
   /** The source of renewals of the lease under which owners act: their `replica`, or each `owner` by commands. */
   readonly leaseRenewal: 'none' | 'replica' | 'owner'
-  /** An owner without a grant has only requests, which it repeats after an eviction. */
+  /** An owner without a grant has only requests and open handles, which it submits again after an eviction. */
   readonly repeatsRequests: boolean
   /** Clients use it by calls and sessions, without a copy of the state. Only these are served over the network. */
   readonly hasSessions: boolean
@@ -41,10 +41,16 @@ const DEFAULTS: ServiceTraits = {
   managesSpace: false,
   counter: 'versions',
 }
-const LOCKS = { ...DEFAULTS, isTransient: true, isExclusive: true, leaseRenewal: 'replica' } as const
+const LOCKS = {
+  ...DEFAULTS,
+  isTransient: true,
+  isExclusive: true,
+  leaseRenewal: 'replica',
+  repeatsRequests: true,
+} as const
 
 const TRAITS = {
-  locks: { ...LOCKS, repeatsRequests: true, hasSessions: true, counter: 'fencing tokens' },
+  locks: { ...LOCKS, hasSessions: true, counter: 'fencing tokens' },
   maps: { ...DEFAULTS, hasSessions: true, managesSpace: true },
   queues: { ...DEFAULTS, hasSessions: true, leaseRenewal: 'replica', counter: 'job ids' },
   events: { ...DEFAULTS, hasSessions: true },

@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { LEASE_MARGIN_MS, LEASE_REST_MS, SLACK_MS } from '../../../../src/coordination/leases/lease.js'
-import { describe as descriptionOf } from '../../../support/coordination/history/deployment.js'
+import { lckStateOf } from '../../../../src/saforum/lck/replica.js'
+import { describe as descriptionOf, type Host } from '../../../support/coordination/history/deployment.js'
 import { Fixture, PLAIN_ENGINE } from '../../../support/coordination/history/fixture.js'
 import type { Setup } from '../../../support/coordination/history/setup.js'
+import { lockUserOf } from '../../../support/saforum/lock-user.js'
 
 /** The default timeouts of five embedded nodes. */
 const TOKEN_MS = 2950
@@ -152,5 +154,95 @@ describe('a silent node of a large cluster', () => {
         }
       })
     })
+  }
+})
+
+class SaLocks extends FiveNodes {
+  /** Every grant that a client has seen. */
+  readonly #grants: { readonly isHeld: () => boolean }[] = []
+
+  constructor() {
+    super('locks')
+  }
+
+  /** Node 1 holds the lock, and nodes 2 and 3 wait for it, in that order. */
+  async queueUp(isOrphanable = false) {
+    await Promise.all(this.hosts.map(host => this.on(host, cluster => lckStateOf(cluster).replica.sync())))
+    const holder = await this.#saLock(this.hosts[0], false)
+    const first = this.#saLock(this.hosts[1], isOrphanable)
+    await this.sleep(100)
+    const second = this.#saLock(this.hosts[2], false)
+    await this.sleep(100)
+    return { holder, first, second }
+  }
+
+  /** Resolves with the time of the grant, or with infinity if it takes longer than any lease. */
+  grantTime(request: Promise<{ readonly grantedAt: number }>): Promise<number> {
+    const never = this.sleep(4 * LEASE_MS).then(() => Number.POSITIVE_INFINITY)
+    return Promise.race([request.then(({ grantedAt }) => grantedAt), never])
+  }
+
+  #saLock(host: Host, isOrphanable: boolean) {
+    return this.on(host, async cluster => {
+      const state = lckStateOf(cluster)
+      const opened = await state.open(lockUserOf(state), 'r', true, undefined)
+      const lock = state.want(opened, { isExclusive: true, isOrphanable, isQueued: true, signal: 0n })
+      assert.equal(await state.granted(lock, undefined), 'granted')
+      assert.ok(!this.#grants.some(({ isHeld }) => isHeld()), 'two clients hold the lock')
+      this.#grants.push({ isHeld: () => lock.claim!.state === 'held' })
+      return { grantedAt: this.stage.now, unlock: () => this.on(host, () => state.unlock(lock)) }
+    })
+  }
+}
+
+describe('a waiter for an SA Forum lock on a silent node of a large cluster', () => {
+  const FAULTS = {
+    'loses power': (fixture: SaLocks) => {
+      fixture.stage.deployment.cutPower(fixture.hosts[1])
+      return undefined
+    },
+    freezes: (fixture: SaLocks) => {
+      const { process } = fixture.hosts[1].client!
+      fixture.stage.scheduler.block(process)
+      fixture.cut(2)
+      return () => {
+        fixture.cut()
+        fixture.stage.scheduler.unblock(process, true)
+      }
+    },
+  }
+
+  for (const [fault, begin] of Object.entries(FAULTS)) {
+    for (const { when, releaseMs, isOrphanable, latestMs } of [
+      { when: 'loses its place at the removal', releaseMs: 4000, isOrphanable: false, latestMs: 4100 },
+      { when: 'leaves no orphan lock after the removal', releaseMs: 4000, isOrphanable: true, latestMs: 4100 },
+      {
+        when: 'blocks a lock that is released before the removal for at most a lease',
+        releaseMs: 0,
+        isOrphanable: false,
+        latestMs: THREE_NODES_MS + LEASE_MS + 2 * LEASE_MARGIN_MS,
+      },
+    ]) {
+      it(`${when}, if its node ${fault}`, () => {
+        const fixture = new SaLocks()
+        return fixture.play(async () => {
+          const { holder, first, second } = await fixture.queueUp(isOrphanable)
+          const failedAt = fixture.stage.now
+          const resume = begin(fixture)
+          await fixture.sleep(releaseMs)
+          await holder.unlock()
+          const waitedMs = (await fixture.grantTime(second)) - failedAt
+          assert.ok(waitedMs < latestMs, `${waitedMs} ms`)
+          if (resume === undefined) return
+          // The first waiter asks again, and now waits for the second.
+          resume()
+          await fixture.sleep(2 * LEASE_MS)
+          const releasedAt = fixture.stage.now
+          await (await second).unlock()
+          const delayMs = (await fixture.grantTime(first)) - releasedAt
+          assert.ok(delayMs >= 0 && delayMs < 100, `${delayMs} ms`)
+        })
+      })
+    }
   }
 })
