@@ -115,7 +115,7 @@ function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpec
   if (control === undefined || voters.length - missingVoters.length > majorityOf(voters)) return undefined
   const awaited = missingVoters.filter(voter => !expected.unawaited?.includes(voter))
   if (awaited.length > 0)
-    return `${nodesInWords(awaited)} must be running and ${isDurable ? 'store' : 'hold'} the state before another node may stop`
+    return `${nodesInWords(awaited)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
   const joining = expected.voters.filter(id => !voters.includes(id) && members.some(({ nodeId }) => nodeId === id))
   return joining.length === 0 ? undefined : `${nodesInWords(joining)} must vote before another node may stop`
 }

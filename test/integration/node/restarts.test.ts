@@ -98,7 +98,7 @@ describe('memory-only embedded nodes', { timeout: 280_000 }, () => {
     await one!.queue('repairs').put(1)
     await assert.rejects(one!.ready({ waitMs: 0 }), (error: Error) => {
       assert.ok(error instanceof WaitTimeoutError)
-      assert.match(error.message, /all services: node 2 must be running and hold the state before another node may stop/)
+      assert.match(error.message, /all services: node 2 must hold the state before another node may stop/)
       return true
     })
     const stop = new AbortController()
