@@ -22,6 +22,10 @@ describe('under random faults, applications run by the availability manager', ()
     for (let seed = 1; seed <= 6; seed++) new RetryHistory(seed).run()
   })
 
+  it('do not restart a component with other work while the stop of its earlier work is unconfirmed', () => {
+    new RetryHistory(691).run()
+  })
+
   it('never have two active copies, and reach a stable placement', () => {
     const happened = new Set<string>()
     for (const seed of SEEDS) {

@@ -8,7 +8,7 @@ import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 import { isStoppedForTrial } from './model/program-trials.js'
-import { failedCleanupsOf, isRetried, mayRestart, noteRecovery, RETRY_PAUSE_MAX_MS } from './retries.js'
+import { failedCleanupsOf, isRetried, mayRestart, noteRecovery, RETRY_PAUSE_MAX_MS, takesAllWork } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { CleanupDoubt } from './state.js'
 
@@ -202,10 +202,11 @@ export class Lifecycle {
 
   #staysActive({ dn, unitDn }: CatalogComponent): boolean {
     const context = this.#context
-    return (
-      !context.isOutdated(dn) &&
-      context.groupOf(unitDn).instances.some(each => context.isPlannedActive(each.dn, unitDn))
-    )
+    const group = context.groupOf(unitDn)
+    // The stop of w1 on u1 is unconfirmed, and the plan changes. A start of w2 there would end the doubt, and u2 would
+    // start w1 beside the old one. The retries of a failed cleanup keep w1 on u1 instead.
+    if (context.has('restartsKeepWork') && !takesAllWork(group)) return false
+    return !context.isOutdated(dn) && group.instances.some(each => context.isPlannedActive(each.dn, unitDn))
   }
 
   #ended(component: CatalogComponent): void {

@@ -30,16 +30,22 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   const hasGivenUp = unit.components.some(each => context.component(each).presence === 'instantiation_failed')
   if (!failed.every(isStartable) || hasGivenUp || isStopOrdered(context, unit) || isResetDue(context, unit.nodeDn))
     return []
-  const { group, instances } = context.groupOf(unit.dn)
+  const known = context.groupOf(unit.dn)
+  const { instances } = known
   const own = instances.filter(({ dn }) => failed.some(each => hasWork(context, { component: each.dn, instance: dn })))
   // A node that has returned with a failed cleanup has no work, and gets it only once its doubt blocks the service.
   const isAlone = failed.every(each =>
     peersOf(context.catalog, each.dn).every(peer => peer === each || context.isIdle(peer)),
   )
   // Its workload may be that of any instance, and a start for one would let another start elsewhere.
-  const takesAll = group.redundancy === '2n' || instances.length === 1
-  const work = own.length === 0 && isAlone && takesAll ? instances.filter(({ dn }) => !context.isActive(dn)) : own
+  const work =
+    own.length === 0 && isAlone && takesAllWork(known) ? instances.filter(({ dn }) => !context.isActive(dn)) : own
   return work.filter(({ dn }) => context.adminOf(dn) === 'unlocked')
+}
+
+/** True if an active unit of the group is active for all its instances. */
+export function takesAllWork({ group, instances }: CatalogGroup): boolean {
+  return group.redundancy === '2n' || instances.length === 1
 }
 
 /** False while the workload is known to run. Agents of earlier releases report no cause. */

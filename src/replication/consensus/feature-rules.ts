@@ -175,6 +175,8 @@ export const RULE_LEVELS = {
   programTrials: V0_6_LEVEL,
   /** One command reports the success of several assignments. */
   batchedAnswers: V0_6_LEVEL,
+  /** A start replaces an unconfirmed stop only if it cannot be for another service instance. */
+  restartsKeepWork: V0_6_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS
