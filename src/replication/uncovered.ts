@@ -29,19 +29,26 @@ export async function uncoveredReplicas(cluster: ClusterHandle): Promise<readonl
   return [...known, ...unopened.map(name => ({ name, reason: 'this node stores it, but has not opened it' }))]
 }
 
-/** The replicas that these members of process groups show, other than those named in `own`. */
-export function replicasInGroups(
-  processes: readonly { readonly group: string; readonly nodeId: number }[],
+type GroupMembers = readonly { readonly group: string; readonly nodeId: number }[]
+
+/** The nodes of each replica that these members of process groups show, other than those named in `own`. */
+export function nodesOfReplicas(
+  processes: GroupMembers,
   own: readonly string[] = [],
-): readonly UncoveredReplica[] {
+): ReadonlyMap<string, ReadonlySet<number>> {
   const ownGroups = own.map(replicasGroup)
   const nodes = new Map<string, Set<number>>()
   for (const { group, nodeId } of processes) {
     if (!group.startsWith(REPLICAS_GROUP_PREFIX) || isBuiltInGroup(group) || ownGroups.includes(group)) continue
-    nodes.set(group, (nodes.get(group) ?? new Set<number>()).add(nodeId))
+    const name = group.slice(REPLICAS_GROUP_PREFIX.length)
+    nodes.set(name, (nodes.get(name) ?? new Set<number>()).add(nodeId))
   }
-  return Array.from(nodes, ([group, nodeIds]) => ({
-    name: group.slice(REPLICAS_GROUP_PREFIX.length),
+  return nodes
+}
+
+export function replicasInGroups(processes: GroupMembers, own?: readonly string[]): readonly UncoveredReplica[] {
+  return Array.from(nodesOfReplicas(processes, own), ([name, nodeIds]) => ({
+    name,
     reason: `this process does not hold its state; it runs on ${nodesInWords([...nodeIds].sort((a, b) => a - b))}`,
   })).sort((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -344,6 +344,7 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     await healthReaches(one, /^0 OK/, '--without', '2')
 
     await three.run('dd', ['if=/dev/zero', 'of=/var/lib/corosync/filler', 'bs=1M', 'count=200'])
+    await three.run('truncate', ['-s', '-200K', '/var/lib/corosync/filler'])
     assert.match(await healthOn(one, '--without', '2'), /CRITICAL: .*need node 3 \(n3\), where the volume is full/)
     await three.run('rm', ['/var/lib/corosync/filler'])
     await healthReaches(one, /^0 OK/)

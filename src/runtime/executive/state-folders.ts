@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import type { HostInspection } from './node-reporter.js'
 
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
+/** With less free space, a node has no room to compact one large value, and refuses it once a commit needs its disk. */
+const FREE_BYTES_MIN = 4 << 20
 
 /** A missing folder has no fault. */
 export async function inspectFolders(
@@ -14,7 +16,9 @@ export async function inspectFolders(
 ): Promise<Pick<HostInspection, 'unwritableFolder' | 'isVolumeFull'>> {
   const volumes = await Promise.all(folders.map(folder => statfs(folder).catch(() => undefined)))
   // Some FUSE file systems report no size.
-  const isVolumeFull = volumes.some(volume => volume !== undefined && volume.blocks > 0 && volume.bavail === 0)
+  const isVolumeFull = volumes.some(
+    one => one !== undefined && one.blocks > 0 && one.bavail * one.bsize < FREE_BYTES_MIN,
+  )
   return { unwritableFolder: await findUnwritableFolder(folders), isVolumeFull }
 }
 

@@ -46,7 +46,7 @@ export interface MemberReport {
 export const FULL_VOLUME: HostFault = {
   status: 'warning',
   kind: 'storage',
-  summary: 'the volume of the stored state is full',
+  summary: 'the volume of the stored state is full or nearly so',
   remedy: 'make room there before you restart that node',
 }
 

@@ -47,7 +47,7 @@ describe("an application's replicas on real nodes", { skip: unless('loopback net
     assert.deepEqual([ready.exit, ready.stdout], ['0', 'ready\n'])
     assert.match(ready.stderr, note)
     const [stop, recovery] = [await health('--without', '2'), await services('--force-recovery')]
-    assert.deepEqual([stop.exit, recovery.exit], ['0', '0'])
+    assert.deepEqual([stop.exit, recovery.exit], ['3', '0'])
     assert.match(stop.stdout, note)
     assert.match(recovery.stderr, note)
 

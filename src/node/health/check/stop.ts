@@ -4,6 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { linesByText } from '../../../coordination/service/service-status.js'
+import { nodesOfReplicas } from '../../../replication/uncovered.js'
 import type { MemberReport } from '../../../runtime/observe/member-report.js'
 import { REPLICA_PREFIX } from '../../../runtime/observe/metrics.js'
 import { ringStallText } from '../../../runtime/observe/ring-stall.js'
@@ -99,7 +100,7 @@ export async function checkStop(
   const unusable: readonly [string, (id: number) => boolean][] = [
     ['no file can be created', id => view.reports.get(id)?.unwritableFolder !== undefined],
     // The stop of a node without room takes no room away.
-    ['the volume is full', id => isFull(id) && !isFull(nodeId)],
+    ['the volume is full or nearly so', id => isFull(id) && !isFull(nodeId)],
   ]
   const needed = neededAmong(view, others, id => replicas.size > 0 && unusable.some(([, test]) => test(id)))
   for (const [fault, test] of unusable) {
@@ -138,6 +139,17 @@ export async function checkStop(
     const text = `quorum would depend on the quorum device, but ${doubt}`
     findings.push(finding('unknown', 'quorum_device', text, 'keep it running, and run corosync-qdevice-tool -s there'))
   }
+  const names = applications.map(({ service }) => service)
+  const uncovered = await uncoveredOf(session, services.uncovered, names)
+  const holders = nodesOfReplicas(await session.cpg.processes())
+  for (const { name } of uncovered) {
+    const nodeIds = holders.get(name)
+    const remaining = others.filter(other => nodeIds?.has(other))
+    // Its voters are unknown here. By default, they are those of the node list.
+    if (!nodeIds?.has(nodeId) || 2 * remaining.length > view.known.filter(({ isVoter }) => isVoter).length) continue
+    const text = `${REPLICA_PREFIX}${name} may lose its majority, because it runs only on ${nodesOf(view, [...nodeIds])}`
+    findings.push(finding('unknown', 'replicas', text, 'run this check in a process that holds that replica'))
+  }
   const kept = [
     `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
     reliesOnDevice ? ' with the vote of the quorum device' : '',
@@ -145,12 +157,16 @@ export async function checkStop(
     unused.length > 0 ? '; unused coordination services would wait for its return' : '',
     ...applications.map(({ service }) => `; ${service} would keep its majority`),
   ]
-  const names = applications.map(({ service }) => service)
   const arbiter = reliesOnDevice && report?.hostsArbiter === undefined ? 'whether that host runs corosync-qnetd; ' : ''
   const standby = report?.hasFailover ? 'whether its services can stop, and start on a standby; ' : ''
-  const unchecked = await uncheckedText(session, view, `${arbiter}${standby}other faults (run plain health)`)
+  const elsewhere = uncovered.length > 0 ? 'the replicas in other processes; ' : ''
+  const unchecked = await uncheckedText(
+    session,
+    view,
+    `${arbiter}${standby}${elsewhere}other faults (run plain health)`,
+  )
   const why = `${without}, ${kept.join('')}. ${unchecked}`
-  return healthResult(findings, why, await uncoveredOf(session, services.uncovered, names))
+  return healthResult(findings, why, uncovered)
 }
 
 /** The faults that the remaining nodes report, and that the stopping node may be covering up. */

@@ -109,10 +109,11 @@ describe('the stop checks', () => {
     await openAll([2, 3], {}, 'a\nb')
     const uncovered = [{ name: 'a\nb', reason: 'this process does not hold its state; it runs on nodes 2 3' }]
     assert.deepEqual(await checkRestart(1), { ...PASSED, uncovered })
-    for (const result of [await health(1), await health(1, 2)]) {
+    for (const result of [await health(1), await health(1, 1)]) {
       assert.deepEqual([result.status, result.uncovered], ['ok', uncovered])
       assert.match(result.text, /^OK: .*\nNOTE: the replica 'a\\x0ab' is not covered, because .* nodes 2 3\.$/)
     }
+    assert.match((await health(1, 2)).text, /^UNKNOWN: without node 2 .*replica:a\\x0ab may lose its majority/)
   })
 
   it('are not blocked by a replica without a majority as quorum, nor are ready() and the recovery', async t => {
@@ -121,7 +122,7 @@ describe('the stop checks', () => {
     await open(1, { quorum: 2 }, 'waiting')
     await ready(1, 0)
     assert.deepEqual(await checkRestart(1), PASSED)
-    assert.match((await health(2, 1)).text, /^OK/)
+    assert.match((await health(2, 1)).text, /^UNKNOWN: .*in a process that holds that replica/)
     assert.match((await health(1, 1)).text, /^OK[^\n]*$/)
     assert.deepEqual(await run(cluster.node(1).forceRecovery()), [])
   })
