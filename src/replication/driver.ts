@@ -168,6 +168,10 @@ export class ReplicaDriver<Result> implements Leaver {
     })
   }
 
+  get path(): string | undefined {
+    return this.#options.path
+  }
+
   get hasDirectory(): boolean {
     return this.#options.directory !== undefined
   }

@@ -14,7 +14,7 @@ import { LocalPrograms } from '../../runtime/executive/local-programs.js'
 import { NodeReporter } from '../../runtime/executive/node-reporter.js'
 import { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
-import { inspectFolders } from '../../runtime/executive/state-folders.js'
+import { inspectEmbeddedHost } from '../../runtime/executive/state-folders.js'
 import type { RingTransport, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { PeerTransport } from '../../runtime/net/peer-transport.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
@@ -88,8 +88,8 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
   const addressesOf = (nodeId: number): readonly string[] => peers.addressesOf(nodeId)
   const { servicesFolder } = setup
   const inspect = async (): Promise<void> => {
-    const ofFolder = await inspectFolders(servicesFolder === undefined ? [] : [servicesFolder])
-    run(() => reporter.inspected({ file: undefined, problems: [], ...ofFolder, ...listener.reportServices?.() }))
+    const inspection = await inspectEmbeddedHost(servicesFolder, listener.reportServices?.())
+    run(() => reporter.inspected(inspection))
   }
   const reporter: NodeReporter = new NodeReporter({
     setup,

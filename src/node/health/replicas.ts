@@ -71,7 +71,9 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
 export function serviceReport(cluster: ClusterHandle): ServiceReport {
   const unusedServices = [...loadedReplicas(cluster)].flatMap(([name, replica]) => (isUnused(replica) ? name : []))
   const { faults = [], ...failover } = failoverReport(cluster.context.availabilityReading?.(), cluster.nodeId)
-  return { ...failover, faults: isVolumeFull(cluster) ? [...faults, FULL_VOLUME] : faults, unusedServices }
+  const replicaFolders = listReplicas(cluster).flatMap(({ open }) => open?.driver.path ?? [])
+  const all = isVolumeFull(cluster) ? [...faults, FULL_VOLUME] : faults
+  return { ...failover, faults: all, unusedServices, replicaFolders }
 }
 
 function isVolumeFull(cluster: ClusterHandle): boolean {

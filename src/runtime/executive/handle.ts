@@ -32,7 +32,7 @@ import {
 } from './protocol.js'
 import { RingIdWriter } from './ring-id-writer.js'
 import { type ExecutiveSetup, ringIdFileName } from './setup.js'
-import { inspectFolders } from './state-folders.js'
+import { inspectEmbeddedHost } from './state-folders.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
 
 /** The additional events that the embedded library listens for. */
@@ -276,13 +276,8 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   async #inspectHost(): Promise<void> {
-    const folders = this.#servicesFolder === undefined ? [] : [this.#servicesFolder]
-    const ofEmbeddedNode = async (): Promise<HostInspection> => ({
-      file: undefined,
-      problems: [],
-      ...(await inspectFolders(folders)),
-      ...this.#listener.reportServices?.(),
-    })
+    const ofEmbeddedNode = async (): Promise<HostInspection> =>
+      inspectEmbeddedHost(this.#servicesFolder, this.#listener.reportServices?.())
     const found = await (this.#listener.tasks?.inspectHost?.() ?? ofEmbeddedNode()).catch(() => undefined)
     const problems = found?.problems?.concat(this.ringId?.problem ?? [])
     this.#post({ type: 'inspection', inspection: { file: undefined, ...found, problems } })

@@ -4,11 +4,20 @@
 import { constants } from 'node:fs'
 import { access, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { ServiceReport } from '../observe/member-report.js'
 import type { HostInspection } from './node-reporter.js'
 
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
 /** With less free space, a node has no room to compact one large value, and refuses it once a commit needs its disk. */
 const FREE_BYTES_MIN = 4 << 20
+
+export async function inspectEmbeddedHost(
+  servicesFolder: string | undefined,
+  { replicaFolders = [], ...report }: ServiceReport = {},
+): Promise<HostInspection> {
+  const folders = servicesFolder === undefined ? replicaFolders : [servicesFolder, ...replicaFolders]
+  return { file: undefined, problems: [], ...(await inspectFolders(folders)), ...report }
+}
 
 /** A missing folder has no fault. */
 export async function inspectFolders(

@@ -17,7 +17,7 @@ export interface MemberReport {
   readonly devicePollAgeMs?: number | undefined
   /** Whether this host can connect to corosync-qnetd. Absent if there is none, or the inspection was late. */
   readonly reachesArbiter?: boolean | undefined
-  /** A folder of the coordination services in which no file can be created. */
+  /** A folder of the replicated state in which no file can be created. */
   readonly unwritableFolder?: string | undefined
   /** True if the model of the availability manager does not say how a lost node is stopped. */
   readonly lacksFencing?: boolean
@@ -54,7 +54,10 @@ export const FULL_VOLUME: HostFault = {
 export type ServiceReport = Pick<
   MemberReport,
   'hasFailover' | 'lacksFencing' | 'faults' | 'soleServices' | 'unusedServices'
->
+> & {
+  /** The directories of the applications' replicas. They are inspected, and not sent. */
+  readonly replicaFolders?: readonly string[]
+}
 
 /** A finding of the health check that a node has worded itself. */
 export interface HostFault {

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { explain } from '../../../src/cli/explain.js'
-import { type Cluster, startNode } from '../../../src/index.js'
+import { type Cluster, replicate, startNode } from '../../../src/index.js'
 import { makeSecrets } from '../../support/access/secrets.js'
 import { newStateFolder, STEADY_RING } from '../../support/library/loopback.js'
 import { eventually } from '../../support/processes/eventually.js'
@@ -81,6 +81,20 @@ describe('corosync-explain health', () => {
     await reaches(/^2 CRITICAL: .* would need node 3 /, ...first, '--without', '2')
     mock.restore()
     syncBuiltinESMExports()
+
+    const machine = { apply() {}, snapshot: () => '', restore() {} }
+    const replicas = await Promise.all(
+      [one, two, three].map(node => replicate(node, 'r', machine, { directory: join(stateDir, `own${node.nodeId}`) })),
+    )
+    await reaches(/^0 OK: .*replica:r would keep its majority/, ...first, '--without', '2')
+    const { statfs } = promises
+    const fill = async (path: PathLike) => ({ ...(await statfs(path)), ...(/own3/.test(`${path}`) && { bavail: 0 }) })
+    const full = t.mock.method(promises, 'statfs', fill).mock
+    syncBuiltinESMExports()
+    await reaches(/^2 CRITICAL: .* would need node 3 .*volume is full/m, ...first, '--without', '2')
+    full.restore()
+    syncBuiltinESMExports()
+    await Promise.all(replicas.map(replica => replica.close()))
 
     await three.close()
     await reaches(/^1 WARNING: node 3 \(127\.0\.0\.3\) is missing/, ...first)

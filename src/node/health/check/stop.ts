@@ -102,9 +102,10 @@ export async function checkStop(
     // The stop of a node without room takes no room away.
     ['the volume is full or nearly so', id => isFull(id) && !isFull(nodeId)],
   ]
-  const needed = neededAmong(view, others, id => replicas.size > 0 && unusable.some(([, test]) => test(id)))
+  const hasState = replicas.size > 0 || applications.length > 0
+  const needed = neededAmong(view, others, id => hasState && unusable.some(([, test]) => test(id)))
   for (const [fault, test] of unusable) {
-    const text = `the coordination services would need ${nodesOf(view, needed.filter(test))}, where ${fault}`
+    const text = `the replicated state would need ${nodesOf(view, needed.filter(test))}, where ${fault}`
     if (needed.some(test)) findings.push(finding('critical', 'storage', text, KEEP_RUNNING))
   }
   const isUnknown = 'the majority of the coordination services is unknown'
