@@ -71,7 +71,7 @@ export async function nodesWithState({ stats }: ExplainSession): Promise<readonl
   return [...reports].filter(([, { hasStoredState }]) => hasStoredState).map(([nodeId]) => nodeId)
 }
 
-/** For a ring without any replica of a server. Servers that were stopped cleanly leave only their stored state behind. */
+/** For a ring without a server's replica. Servers that were stopped cleanly leave only their stored state behind. */
 export async function stoppedServiceFindings(session: ExplainSession, view: ClusterView): Promise<Finding[]> {
   const nodeIds = await nodesWithState(session)
   if (nodeIds.length === 0) return []
