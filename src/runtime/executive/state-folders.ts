@@ -1,7 +1,7 @@
 // Checks that new files could be written in the state's folders. A replica appends to a log that is already open, so
 // it notices a folder that has become unwritable only in the next election, and a full volume after some seconds.
 
-import { constants } from 'node:fs'
+import { constants, type StatsFs } from 'node:fs'
 import { access, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ServiceReport } from '../observe/member-report.js'
@@ -10,6 +10,8 @@ import type { HostInspection } from './node-reporter.js'
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
 /** With less free space, a node has no room to compact one large value, and refuses it once a commit needs its disk. */
 const FREE_BYTES_MIN = 4 << 20
+/** A compaction creates two files, and several replicas may compact at once. */
+const FREE_INODES_MIN = 8
 
 export async function inspectEmbeddedHost(
   servicesFolder: string | undefined,
@@ -24,10 +26,10 @@ export async function inspectFolders(
   folders: readonly string[],
 ): Promise<Pick<HostInspection, 'unwritableFolder' | 'isVolumeFull'>> {
   const volumes = await Promise.all(folders.map(folder => statfs(folder).catch(() => undefined)))
-  // Some FUSE file systems report no size.
-  const isVolumeFull = volumes.some(
-    one => one !== undefined && one.blocks > 0 && one.bavail * one.bsize < FREE_BYTES_MIN,
-  )
+  // Some FUSE file systems report no size, and btrfs has no limit on inodes.
+  const isFull = ({ blocks, bavail, bsize, files, ffree }: StatsFs): boolean =>
+    (blocks > 0 && bavail * bsize < FREE_BYTES_MIN) || (files > 0 && ffree < FREE_INODES_MIN)
+  const isVolumeFull = volumes.some(volume => volume !== undefined && isFull(volume))
   return { unwritableFolder: await findUnwritableFolder(folders), isVolumeFull }
 }
 

@@ -88,12 +88,14 @@ describe('corosync-explain health', () => {
     )
     await reaches(/^0 OK: .*replica:r would keep its majority/, ...first, '--without', '2')
     const { statfs } = promises
-    const fill = async (path: PathLike) => ({ ...(await statfs(path)), ...(/own3/.test(`${path}`) && { bavail: 0 }) })
-    const full = t.mock.method(promises, 'statfs', fill).mock
-    syncBuiltinESMExports()
-    await reaches(/^2 CRITICAL: .* would need node 3 .*volume is full/m, ...first, '--without', '2')
-    full.restore()
-    syncBuiltinESMExports()
+    for (const lack of [{ bavail: 0 }, { files: 40, ffree: 0 }]) {
+      const fill = async (path: PathLike) => ({ ...(await statfs(path)), ...(/own3/.test(`${path}`) && lack) })
+      const full = t.mock.method(promises, 'statfs', fill).mock
+      syncBuiltinESMExports()
+      await reaches(/^2 CRITICAL: .* would need node 3 .*volume is full/m, ...first, '--without', '2')
+      full.restore()
+      syncBuiltinESMExports()
+    }
     await Promise.all(replicas.map(replica => replica.close()))
 
     await three.close()
