@@ -165,14 +165,20 @@ export class Liveness {
   }
 
   #limitMs({ service, startedAt }: Probe, ring: readonly Host[]): number {
-    const { engine, nodes, tokenMs, services } = this.#stage.setup
+    const { deployment, setup } = this.#stage
+    const { engine, nodes, tokenMs, services } = setup
     const overhead = TRANSFER_OVERHEAD + SERVICE_OVERHEAD * (services.length - 1)
     const { bytes = 0, bytesPerMs = 1 } = engine!.largeState ?? {}
     // Every node of the ring gets the chunks of a transfer.
     const transferMs = (overhead * bytes * (nodes.length - 1)) / bytesPerMs
     const blocked = ring.filter(({ client }) => client !== undefined && client.blocked.last >= startedAt - transferMs)
     // Recovering the locks may cost a lease for a process that hangs, and the pause of the grants another.
-    const pauseMs = service === 'locks' ? (blocked.length > 0 ? 2 : 1) * (this.#leaseMs + LEASE_MARGIN_MS) : 0
+    const lockLeases = blocked.length > 0 ? 2 : 1
+    // An empty state in memory may move to disk when an absent voter returns. One write waits for that, and the later
+    // calls of its process keep their order.
+    const lacksVoter = deployment.hosts.some(host => deployment.isVoter(host) && !ring.includes(host))
+    const diskLeases = lacksVoter && !setup.isDurable && !mayForget(setup) ? 1 : 0
+    const pauseMs = (service === 'locks' ? lockLeases : diskLeases) * (this.#leaseMs + LEASE_MARGIN_MS)
     // Each blocked process may have been the donor once.
     const { delayMs, loss } = engine!
     // A lost token is sent again after about a quarter of the token timeout.
