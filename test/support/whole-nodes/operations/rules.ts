@@ -62,7 +62,7 @@ export const OPERATION_RULES: readonly BrokenRule[] = [
   ]),
   ...rulesOf(['crashes'], IN_MEMORY, [
     ['report-emptied-state', SILENT_LOSS, 2],
-    ['restart-unused-state', NOT_READY, 5],
+    ['restart-unused-state', /does not serve although it is ready/, 5],
   ]),
   ...rulesOf(['crashes'], { ...IN_MEMORY, voters: [1, 2] }, [
     ['state-of-voters-wins', NOT_READY, 1],
