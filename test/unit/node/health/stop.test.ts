@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { VoteInfo } from '../../../../src/connection/core/votequorum.js'
-import { whyNoQuorum } from '../../../../src/node/health/check/stop.js'
+import { whyNoQuorum } from '../../../../src/node/health/check/stop-quorum.js'
 import { voteFacts } from '../../../../src/node/health/explain/quorum.js'
 import { VoteCluster } from '../../../support/engine/votequorum-cluster.js'
 import type { VotequorumConfig } from '../../../support/engine/votequorum-map.js'
