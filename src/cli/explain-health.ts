@@ -92,8 +92,9 @@ async function askServers(
   ])
   if (ready === undefined) return healthResult([...new Set([...health.findings, late])], '', health.uncovered)
   const { unready } = ready
-  // A critical fault also fails that check, which would seem to blame the servers that it has asked.
-  if (unready === undefined || health.status === 'critical') return health
+  // These faults also fail that check, which would seem to blame the servers that it has asked.
+  const isCause = ({ kind, status }: Finding): boolean => status === 'critical' || kind === 'storage' || kind === 'link'
+  if (unready === undefined || health.findings.some(isCause)) return health
   const isRepeated = ({ kind, status }: Finding): boolean => kind === 'services' && status === 'warning'
   const summary = `corosync-services --ready fails: ${unready}`
   const remedy = `${SEE_SERVICES}; if one was removed, update the credential file`

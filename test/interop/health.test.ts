@@ -16,6 +16,7 @@ import { type Host, interopSkip, until } from '../support/testbed/testbed.js'
 
 const OURS = ['ours', 'ours', 'ours'] as const
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
+const LIBRARY = new URL('../../src/index.js', import.meta.url)
 const HEALTHY = /^0 OK: 3 nodes/
 /** A frozen node stays a member throughout the test, while its links fail quickly. */
 const PATIENT_TIMERS = `token: 120000\nhold: 200\ntoken_retransmit: 300
@@ -286,6 +287,10 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
       assert.equal((await cluster.host(3).run('nft', [table])).stderr, '')
       await pause(HEARD_MS)
       assert.match(await healthOn(cluster.host(2), '--without', '2'), /UNKNOWN: .*node 3 \(n3\) has no link to node 1/)
+      const script = `const cluster = await (await import('${LIBRARY}')).connect()
+        console.log(await cluster.health.checkRestart()); await cluster.close()`
+      const restart = await cluster.host(2).run(process.execPath, ['--input-type=module', '-e', script], 30_000)
+      assert.match(restart.stdout, /isOk: false.*node 3 \(n3\) has no link to node 1/s)
       await healthReaches(cluster.host(2), /^1 WARNING: node 3 \(n3\) gets no packets from node 1/)
     })
   }
@@ -346,6 +351,8 @@ describe('the facts of each host in corosync-explain health', { skip: interopSki
     await three.run('dd', ['if=/dev/zero', 'of=/var/lib/corosync/filler', 'bs=1M', 'count=200'])
     await three.run('truncate', ['-s', '-200K', '/var/lib/corosync/filler'])
     assert.match(await healthOn(one, '--without', '2'), /CRITICAL: .*need node 3 \(n3\), where the volume is full/)
+    const ready = await toolOn(cluster.host(2), 'corosync-services', '--ready', '--timeout', '0')
+    assert.match(`${ready.code} ${ready.stderr}`, /^2 .*need node 3 \(n3\), where the volume is full/)
     await three.run('rm', ['/var/lib/corosync/filler'])
     await healthReaches(one, /^0 OK/)
 

@@ -157,11 +157,11 @@ function reasonToWait(error: unknown): string {
 
 async function findMissing(cluster: Cluster): Promise<string | undefined> {
   const status = await statusOnServer(cluster)
-  if (typeof status === 'object') return whatIsMissing(status) ?? reasonOf(await cluster.health.restartFindings(true))
+  if (typeof status === 'object') return whatIsMissing(status) ?? reasonOf(await cluster.health.checkRestart())
   if (status === undefined) {
     const { lists } = await ConfiguredNodes.of(cluster)
     if (lists?.voters.includes(cluster.nodeId) === false) return undefined
     if (!(await isHeldByOthers(cluster))) return 'no coordination server (corosync-services serve) runs on this node'
   }
-  return reasonOf(await cluster.health.restartFindings(true))
+  return reasonOf(await cluster.health.checkRestart())
 }

@@ -114,8 +114,12 @@ function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpec
   const missingVoters = [...new Set([...absent, ...stalledVoters])]
   if (control === undefined || voters.length - missingVoters.length > majorityOf(voters)) return undefined
   const awaited = missingVoters.filter(voter => !expected.unawaited?.includes(voter))
-  if (awaited.length > 0)
-    return `${nodesInWords(awaited)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
+  if (awaited.length > 0) {
+    const stopped = awaited.filter(id => !members.some(({ nodeId }) => nodeId === id))
+    const cause = stopped.length > 0 ? `, but no replica runs on ${nodesInWords(stopped)}` : ''
+    const verb = isDurable ? 'store' : 'hold'
+    return `${nodesInWords(awaited)} must ${verb} the state before another node may stop${cause}`
+  }
   const joining = expected.voters.filter(id => !voters.includes(id) && members.some(({ nodeId }) => nodeId === id))
   return joining.length === 0 ? undefined : `${nodesInWords(joining)} must vote before another node may stop`
 }

@@ -184,7 +184,7 @@ export class ClientListener {
         upgrade: await cluster.upgradeStatus(),
       }),
       usage: async () => usageOf(cluster),
-      restart: async () => (await cluster.health.checkRestart()).reasons,
+      restart: async () => (await cluster.health.restartFindings(true)).reasons,
       restartPreview: async () => (await cluster.health.restartFindings(false)).reasons,
       stop: nodeId => cluster.health.stopVerdicts(nodeId),
       finalize: () => cluster.finalizeUpgrade(),

@@ -6,6 +6,7 @@ import { CsError } from '../../base/cs-errors.js'
 import type { Wording } from '../../base/program-wording.js'
 import { lazyModule } from '../../base/sys/lazy-module.js'
 import { ClusterError } from '../../connection/core/errors.js'
+import type { Timers } from '../../connection/core/timers.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
 import type { Strictness } from '../../connection/core/validation/ignored-input.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
@@ -23,7 +24,7 @@ import { type Usage, withoutNames } from '../../runtime/observe/usage.js'
 import { explainedHealth, type HealthResult } from './check/findings.js'
 import type { ServiceChecks, StopVerdict } from './check/service-findings.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
-import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
+import { type Explained, type ExplainSession, explainSession, joinParts, type NodeClients } from './explain/session.js'
 import { nodeReply, singleFlight } from './request-limits.js'
 import { createHealthHandler } from './routes.js'
 import { serviceProblems } from './server-checks.js'
@@ -31,6 +32,7 @@ import { explainMajority, hasMajority, whyUnready } from './standing.js'
 
 const loadTopics = lazyModule(() => import('./explain/topics.js'))
 const loadCheck = lazyModule(() => import('./check/check.js'))
+const loadStop = lazyModule(() => import('./check/stop.js'))
 
 /** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
 export const DEAD_STALL_MS = 10_000
@@ -69,6 +71,7 @@ export interface HealthSource {
   readonly endReason: string | undefined
   readonly isEmbedded?: boolean
   readonly wording?: Wording
+  readonly timers?: Timers
   /** Why no client can connect to this node's listener. */
   readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
@@ -134,23 +137,31 @@ export class Health {
 
   /**
    * Passes if a node may be restarted now: enough voters confirm a new entry in the log of each built-in service and of
-   * each replica in this process, no change of the voters is in progress, and this node could start again from its
-   * files. Unlike `readiness`, it depends on other nodes, so it is not for a load balancer. Never rejects.
+   * each replica in this process, no change of the voters is in progress, the other nodes reach each other and can
+   * write to their disks, and this node could start again from its files. Unlike `readiness`, it depends on other
+   * nodes, so it is not for a load balancer. Never rejects.
    */
   async checkRestart(): Promise<HealthCheck> {
     const check = await this.restartFindings(true)
     if (!check.isOk) return check
-    return nodeReply(Promise.all([this.#source.uncovered?.() ?? [], this.#source.replicas().then(warningLines)])).then(
-      ([uncovered, warnings]) => ({
-        ...check,
-        ...(uncovered.length > 0 && { uncovered }),
-        ...(warnings.length > 0 && { warnings }),
-      }),
+    const source = this.#source
+    const hasApplications = this.applicationReplicas().length > 0
+    const ofHosts = loadStop().then(({ hostProblems }) =>
+      this.#inSession(session => hostProblems(session, hasApplications)),
+    )
+    return nodeReply(Promise.all([ofHosts, source.uncovered?.() ?? [], source.replicas().then(warningLines)])).then(
+      ([reasons, uncovered, warnings]) =>
+        reasons.length > 0
+          ? checkOfAll(reasons)
+          : { ...check, ...(uncovered.length > 0 && { uncovered }), ...(warnings.length > 0 && { warnings }) },
       ({ message }: Error) => checkOf(message),
     )
   }
 
-  /** @internal Without `mayWrite`, it misses a frozen voter of an idle log. */
+  /**
+   * @internal The part of `checkRestart` that the reports of the hosts do not show. Without `mayWrite`, it misses a
+   * frozen voter of an idle log.
+   */
   async restartFindings(mayWrite: boolean): Promise<HealthCheck> {
     const source = this.#source
     const early = this.#localProblem()
@@ -212,9 +223,7 @@ export class Health {
       if (topic === 'health') return await (without === undefined ? this.#sharedHealth() : this.#explainHealth(without))
       const { explainTopic } = await loadTopics()
       const { isEmbedded = false } = this.#source
-      const explained = await this.#source.withClients(clients =>
-        explainTopic({ ...explainSession(clients, '', this.#source.wording), isEmbedded }, topic, options),
-      )
+      const explained = await this.#inSession(session => explainTopic({ ...session, isEmbedded }, topic, options))
       const majority =
         topic === undefined || topic === 'quorum' ? explainMajority(await nodeReply(this.#source.ring())) : []
       const { text, json } = joinParts(explained, ...majority)
@@ -250,9 +259,12 @@ export class Health {
       stopVerdicts: nodeId => this.stopVerdicts(nodeId),
       uncovered: this.#source.uncovered?.bind(this.#source),
     }
-    return this.#source.withClients(clients =>
-      checkHealth(explainSession(clients, '', this.#source.wording), services, without),
-    )
+    return this.#inSession(session => checkHealth(session, services, without))
+  }
+
+  #inSession<Result>(use: (session: ExplainSession) => Promise<Result>): Promise<Result> {
+    const source = this.#source
+    return source.withClients(clients => use(explainSession(clients, '', source.wording, source.timers)))
   }
 
   async #explainHealth(without: number | string | undefined): Promise<Explained> {

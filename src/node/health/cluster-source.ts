@@ -6,6 +6,7 @@ import { FeatureKey } from '../../connection/core/context.js'
 import { ConnectionLostError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import { ConfiguredNodes } from '../../connection/core/nodelist/configured-nodes.js'
+import type { Timers } from '../../connection/core/timers.js'
 import type { Strictness } from '../../connection/core/validation/ignored-input.js'
 import { settledWithin } from '../../connection/core/validation/wait-options.js'
 import { listenerSourceOf } from '../../coordination/server/listener-reading.js'
@@ -54,6 +55,10 @@ export class ClusterHealthSource implements HealthSource {
     cluster.prependOnceListener('end', error => {
       this.endReason = error === undefined ? CLOSED : `the node has stopped: ${error.message}`
     })
+  }
+
+  get timers(): Timers {
+    return this.#cluster.context.timers
   }
 
   get strictness(): Strictness {

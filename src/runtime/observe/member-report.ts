@@ -47,7 +47,7 @@ export const FULL_VOLUME: HostFault = {
   status: 'warning',
   kind: 'storage',
   summary: 'the volume of the stored state is full or nearly so',
-  remedy: 'free space or inodes there before you restart that node',
+  remedy: 'free space or inodes there before you restart any node',
 }
 
 /** The part of a report that comes from the replicas and the availability manager of a node. */

@@ -87,15 +87,28 @@ describe('corosync-explain health', () => {
       [one, two, three].map(node => replicate(node, 'r', machine, { directory: join(stateDir, `own${node.nodeId}`) })),
     )
     await reaches(/^0 OK: .*replica:r would keep its majority/, ...first, '--without', '2')
+    const restartReasons = async (node: typeof one) => (await node.health.checkRestart()).reasons.join('; ')
     const { statfs } = promises
     for (const lack of [{ bavail: 0 }, { files: 40, ffree: 0 }]) {
       const fill = async (path: PathLike) => ({ ...(await statfs(path)), ...(/own3/.test(`${path}`) && lack) })
       const full = t.mock.method(promises, 'statfs', fill).mock
       syncBuiltinESMExports()
       await reaches(/^2 CRITICAL: .* would need node 3 .*volume is full/m, ...first, '--without', '2')
+      assert.match(await restartReasons(two), /^without node 2 .* would need node 3 .*volume is full/)
+      assert.equal(await restartReasons(three), '', 'its restart may be the cure')
+      await reaches(/^1 WARNING: on node 3 .* is full[^\n]*$/, ...first)
       full.restore()
       syncBuiltinESMExports()
     }
+    const readOnly = t.mock.method(promises, 'access', (path: PathLike, mode?: number) =>
+      /own3/.test(`${path}`) ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' })) : access(path, mode),
+    ).mock
+    syncBuiltinESMExports()
+    assert.match(await restartReasons(two), /would need node 3 .*no file can be created/)
+    assert.match(await restartReasons(three), /^this node could not start again, .* in .*own3$/)
+    readOnly.restore()
+    syncBuiltinESMExports()
+    assert.equal(await restartReasons(two), '')
     await Promise.all(replicas.map(replica => replica.close()))
 
     await three.close()

@@ -1,7 +1,6 @@
 // Gathers what the health check knows about the ring. In: a session with one node, which may be a C daemon. Out: the
 // members, their votes, and the reports of those that answer a survey.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { reportKey, SURVEY_KEY, type SurveyStatus } from '../../../base/wire/survey.js'
 import { EXPLAIN_FORMING } from '../../../runtime/observe/keys.js'
@@ -71,15 +70,15 @@ export async function knownNodes(session: ExplainSession): Promise<readonly Node
 }
 
 /** Undefined if the node has no surveys. */
-async function runSurvey({ stats }: ExplainSession): Promise<Surveyed | undefined> {
+async function runSurvey({ stats, timers }: ExplainSession): Promise<Surveyed | undefined> {
   const read = (): Promise<SurveyStatus | undefined> => readJsonStat(stats, SURVEY_KEY)
   if ((await read()) === undefined) return undefined
   await stats.set(SURVEY_KEY, { type: 'u8', value: 1 })
   let status = (await read())!
-  const [wanted, until] = [status.started, performance.now() + SURVEY_WAIT_MS]
+  const [wanted, until] = [status.started, timers.now() + SURVEY_WAIT_MS]
   while (status.completed < wanted) {
-    const isLate = performance.now() > until
-    await pause(POLL_MS)
+    const isLate = timers.now() > until
+    await new Promise<void>(resolve => timers.after(POLL_MS, resolve))
     status = (await read())!
     if (isLate && status.completed < wanted)
       throw new ExplainError(CsError.TIMEOUT, 'the node did not finish its survey')

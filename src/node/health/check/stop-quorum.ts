@@ -24,7 +24,8 @@ const DEVICE_POLL_WAIT_MS = 7000
 const REPEAT_MS = 500
 
 /** `lack` is the result of `whyNoQuorum`. */
-export function* quorumObjections({ view, nodeId, others }: Stop, lack: string | undefined): Generator<StopObjection> {
+export function* quorumObjections(stop: Stop, lack: string | undefined): Generator<StopObjection> {
+  const { view, nodeId, others } = stop
   const { members, silent, stallMs } = view
   const isMember = members.includes(nodeId)
   if (lack !== undefined) {
@@ -35,30 +36,37 @@ export function* quorumObjections({ view, nodeId, others }: Stop, lack: string |
   } else if (isMember && haveOtherQuorumSettings(view)) {
     yield ['unknown', 'settings', 'quorum is unknown, because the nodes differ in its settings']
   }
-  for (const text of isMember ? doubtsOfOthers(view, others) : []) yield ['unknown', 'node_sick', text]
+  if (!isMember) return
+  yield* linkObjections(stop)
+  for (const text of doubtsOfOthers(stop)) yield ['unknown', 'node_sick', text]
 }
 
 /** The faults that the remaining nodes report, and that the stopping node may be covering up. */
-function doubtsOfOthers(view: ClusterView, others: readonly number[]): readonly string[] {
-  const linkCount = (nodeId: number): number =>
-    view.known.find(node => node.nodeId === nodeId)?.addresses.filter(address => address !== '').length || 1
+function doubtsOfOthers({ view, others }: Stop): readonly string[] {
   const looping = inCrashLoop(view).filter(nodeId => others.includes(nodeId))
   const mayBeStandby = looping.some(nodeId => view.reports.get(nodeId)?.hasFailover)
   const isNeeded = mayBeStandby || (looping.length > 0 && 2 * (others.length - looping.length) <= view.known.length)
   const crashes = isNeeded ? [`a crash loop of ${nodesOf(view, looping)} could cost quorum or a service`] : []
-  const faults = others.flatMap(from => {
-    const { links = [], faults = [] } = view.reports.get(from) ?? {}
+  const deadPrograms = others.flatMap(nodeId =>
+    (view.reports.get(nodeId)?.faults ?? [])
+      .filter(({ kind }) => kind === 'program')
+      .map(({ summary }) => `resources may not move to ${nodesOf(view, [nodeId])}, where ${summary}`),
+  )
+  return [...deadPrograms, ...crashes]
+}
+
+export function* linkObjections({ view, others }: Stop): Generator<StopObjection> {
+  const linkCount = (nodeId: number): number =>
+    view.known.find(node => node.nodeId === nodeId)?.addresses.filter(address => address !== '').length || 1
+  for (const from of others) {
+    const { links = [] } = view.reports.get(from) ?? {}
     const isCut = (to: number): boolean =>
       unheardBy(view, from).includes(to) ||
       links.filter(({ nodeId, loss }) => nodeId === to && loss === undefined).length >= linkCount(to)
     const [who, cut] = [nodesOf(view, [from]), others.filter(isCut)]
-    const dead = faults.filter(({ kind }) => kind === 'program')
-    return [
-      ...(cut.length > 0 ? [`the ring may split, because ${who} has no link to ${nodesOf(view, cut)}`] : []),
-      ...dead.map(({ summary }) => `resources may not move to ${who}, where ${summary}`),
-    ]
-  })
-  return [...faults, ...crashes]
+    if (cut.length > 0)
+      yield ['unknown', 'node_sick', `the ring may split, because ${who} has no link to ${nodesOf(view, cut)}`]
+  }
 }
 
 /** The prediction uses the settings of the queried node, but each of the others decides by its own. */

@@ -51,7 +51,7 @@ export async function stateObjections(
   return found
 }
 
-function* storageObjections({ view, nodeId, others }: Stop): Generator<StopObjection> {
+export function* storageObjections({ view, nodeId, others }: Stop): Generator<StopObjection> {
   const isFull = (id: number): boolean => view.reports.get(id)?.faults?.some(({ kind }) => kind === 'storage') === true
   const unusable: readonly [string, (id: number) => boolean][] = [
     ['no file can be created', id => view.reports.get(id)?.unwritableFolder !== undefined],

@@ -16,9 +16,9 @@ import {
 } from './cluster-view.js'
 import { type Finding, type HealthResult, healthResult } from './findings.js'
 import { SEE_MEMBERSHIP } from './ring-findings.js'
-import type { ServiceChecks } from './service-findings.js'
-import { doubtOfDevice, quorumObjections, whyNoQuorum } from './stop-quorum.js'
-import { sortVerdicts, stateObjections, uncoveredObjections } from './stop-state.js'
+import { replicaNodes, type ServiceChecks } from './service-findings.js'
+import { doubtOfDevice, linkObjections, quorumObjections, whyNoQuorum } from './stop-quorum.js'
+import { sortVerdicts, stateObjections, storageObjections, uncoveredObjections } from './stop-state.js'
 import { uncheckedText } from './unchecked.js'
 
 /** The services may have waited for a node that has joined since the ring was read. */
@@ -47,7 +47,7 @@ export async function checkStop(
   const reading = readClusterView(session).then(view => ({ view, at: performance.now() }))
   const [first, judged] = await Promise.all([reading, services.stopVerdicts(nodeId)])
   const view = performance.now() - first.at > VIEW_AGE_MS ? await readClusterView(session.renewed()) : first.view
-  const { quorum, members, silent } = view
+  const { quorum, members } = view
   const without = `without ${nodesOf(view, [nodeId])}`
   const usualRemedy = members.includes(nodeId) ? KEEP_RUNNING : 'run corosync-explain health'
   const findingOf = ([status, kind, text, remedy = usualRemedy]: StopObjection): Finding => ({
@@ -62,8 +62,8 @@ export async function checkStop(
       findingOf(['unknown', 'ring', 'quorum is unknown, because a new ring is forming', SEE_MEMBERSHIP]),
     ])
 
-  const others = members.filter(member => member !== nodeId && !silent.includes(member))
-  const stop: Stop = { session, view, nodeId, others }
+  const stop = stopOf(session, view, nodeId)
+  const { others } = stop
   const verdicts = sortVerdicts(stop, judged)
   const lack = whyNoQuorum(view, quorum, others)
   const reliesOnDevice = lack === undefined && whyNoQuorum(view, quorum, others, false) !== undefined
@@ -100,6 +100,29 @@ export async function checkStop(
   ]
   const unchecked = await uncheckedText(session, view, skipped.join(''))
   return healthResult(objections.map(findingOf), `${without}, ${kept.join('')}. ${unchecked}`, uncovered)
+}
+
+/**
+ * The reasons against a restart of the queried node that only the reports of the hosts show. The voters still confirm a
+ * small write beside a full volume or an unwritable folder, and beside a broken link between two other nodes.
+ */
+export async function hostProblems(session: ExplainSession, hasApplications: boolean): Promise<readonly string[]> {
+  const view = await readClusterView(session)
+  if (view.quorum === undefined || view.forming !== undefined) return ['a new ring is forming']
+  if (view.localNodeId === undefined) return []
+  const stop = stopOf(session, view, view.localNodeId)
+  const hasState = hasApplications || (await replicaNodes(session)).size > 0
+  const objections = [...linkObjections(stop), ...(hasState ? storageObjections(stop) : [])]
+  const folder = view.reports.get(stop.nodeId)?.unwritableFolder
+  return [
+    ...objections.map(([, , text]) => `without ${nodesOf(view, [stop.nodeId])}, ${text}`),
+    ...(folder === undefined ? [] : [`this node could not start again, because it cannot create files in ${folder}`]),
+  ]
+}
+
+function stopOf(session: ExplainSession, view: ClusterView, nodeId: number): Stop {
+  const others = view.members.filter(member => member !== nodeId && !view.silent.includes(member))
+  return { session, view, nodeId, others }
 }
 
 function* failoverObjections({ view, nodeId }: Stop): Generator<StopObjection> {

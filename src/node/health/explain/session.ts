@@ -5,6 +5,7 @@ import { LIBRARY_WORDING, type Wording } from '../../../base/program-wording.js'
 import type { ConfigurationMap } from '../../../connection/core/cmap.js'
 import { ClusterError, keepErrorNames } from '../../../connection/core/errors.js'
 import type { ClusterHandle } from '../../../connection/core/handle.js'
+import { SYSTEM_TIMERS, type Timers } from '../../../connection/core/timers.js'
 import type { JoiningFacts } from '../../../runtime/observe/explain-joining.js'
 import type { Explanation } from '../../../runtime/observe/explain-quorum.js'
 import { EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS, EXPLAIN_SICK } from '../../../runtime/observe/keys.js'
@@ -20,6 +21,7 @@ export interface ExplainSession extends NodeClients {
   /** Precedes error messages, such as the name of a program. */
   readonly prefix: string
   readonly wording: Wording
+  readonly timers: Timers
   readonly isEmbedded?: boolean
   /** The nodes in the nodelist. */
   readonly nodes: () => Promise<readonly NodelistEntry[]>
@@ -43,13 +45,18 @@ export interface Explained {
 export class ExplainError extends ClusterError {}
 keepErrorNames({ ExplainError })
 
-export function explainSession(clients: NodeClients, prefix = '', wording: Wording = LIBRARY_WORDING): ExplainSession {
+export function explainSession(
+  clients: NodeClients,
+  prefix = '',
+  wording: Wording = LIBRARY_WORDING,
+  timers: Timers = SYSTEM_TIMERS,
+): ExplainSession {
   const { cmap, stats, cfg, cpg, quorum, votequorum } = clients
   const nodes = once(() => listedNodes(cmap))
   const sickness = once(() => readJsonStat<SickReport>(stats, EXPLAIN_SICK))
   const records = once(() => recordsOf(stats))
-  const renewed = (): ExplainSession => explainSession(clients, prefix, wording)
-  return { cmap, stats, cfg, cpg, quorum, votequorum, prefix, wording, nodes, sickness, records, renewed }
+  const renewed = (): ExplainSession => explainSession(clients, prefix, wording, timers)
+  return { cmap, stats, cfg, cpg, quorum, votequorum, prefix, wording, timers, nodes, sickness, records, renewed }
 }
 
 /** Caches a read, so that data which several topics need is fetched once, on first use. */

@@ -40,7 +40,7 @@ describe('the readiness of a coordination service', () => {
 
   it("ignores the other nodes' replicas, except in the check whether a node is safe to stop", () => {
     assert.match(reasons(1, [1, 2, 3], [1, 2]), /^ok; node 3 must vote/)
-    assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store/)
+    assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store .*, but no replica runs on node 3$/)
     assert.match(reasons(1, [1, 2, 3], [1, 2, 3], true, [3]), /^ok; node 3 must store/)
   })
 })
