@@ -1,4 +1,4 @@
-// Checks that new files could be written in the state's folders. A replica appends to a log that is already open, so
+// Checks that files could be written in the state's folders. A replica appends to a log that is already open, so
 // it notices a folder that has become unwritable only in the next election, and a full volume after some seconds.
 
 import { constants, type StatsFs } from 'node:fs'
@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import type { ServiceReport } from '../observe/member-report.js'
 import type { HostInspection } from './node-reporter.js'
 
+/** The file in which a replica records its vote. It is opened again in each election. */
+const VOTE_FILE = 'promise'
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
 /** With less free space, a node has no room to compact one large value, and refuses it once a commit needs its disk. */
 const FREE_BYTES_MIN = 4 << 20
@@ -33,13 +35,14 @@ export async function inspectFolders(
   return { unwritableFolder: await findUnwritableFolder(folders), isVolumeFull }
 }
 
-/** The first of these folders, or of their subfolders, that refuses writes. */
+/** The first of these folders, of their subfolders, or of the vote files in them, that refuses writes. */
 async function findUnwritableFolder(folders: readonly string[]): Promise<string | undefined> {
   for (const folder of folders) {
     const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
     // A mount point has lost+found, which belongs to root.
     const inner = entries.filter(entry => entry.isDirectory() && entry.name !== 'lost+found')
-    for (const path of [folder, ...inner.map(({ name }) => join(folder, name))]) {
+    const all = [folder, ...inner.map(({ name }) => join(folder, name))]
+    for (const path of all.flatMap(each => [each, join(each, VOTE_FILE)])) {
       const code = await access(path, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code)
       if (REFUSALS.includes(code)) return path
     }

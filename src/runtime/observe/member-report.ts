@@ -17,7 +17,7 @@ export interface MemberReport {
   readonly devicePollAgeMs?: number | undefined
   /** Whether this host can connect to corosync-qnetd. Absent if there is none, or the inspection was late. */
   readonly reachesArbiter?: boolean | undefined
-  /** A folder of the replicated state in which no file can be created. */
+  /** A folder or file of the replicated state that cannot be written. */
   readonly unwritableFolder?: string | undefined
   /** True if the model of the availability manager does not say how a lost node is stopped. */
   readonly lacksFencing?: boolean

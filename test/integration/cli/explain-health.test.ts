@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { explain } from '../../../src/cli/explain.js'
 import { type Cluster, replicate, startNode } from '../../../src/index.js'
+import { PROMISE_FILE } from '../../../src/replication/storage/file-names.js'
 import { makeSecrets } from '../../support/access/secrets.js'
 import { newStateFolder, STEADY_RING } from '../../support/library/loopback.js'
 import { eventually } from '../../support/processes/eventually.js'
@@ -77,7 +78,7 @@ describe('corosync-explain health', () => {
       /-3\/maps$/.test(`${path}`) ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' })) : access(path, mode)
     const { mock } = t.mock.method(promises, 'access', refuse)
     syncBuiltinESMExports()
-    await reaches(/^1 WARNING: node 3 .* cannot create files in /, ...first)
+    await reaches(/^1 WARNING: node 3 .* cannot write to /, ...first)
     await reaches(/^2 CRITICAL: .* would need node 3 /, ...first, '--without', '2')
     mock.restore()
     syncBuiltinESMExports()
@@ -101,11 +102,13 @@ describe('corosync-explain health', () => {
       syncBuiltinESMExports()
     }
     const readOnly = t.mock.method(promises, 'access', (path: PathLike, mode?: number) =>
-      /own3/.test(`${path}`) ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' })) : access(path, mode),
+      path === join(stateDir, 'own3', PROMISE_FILE)
+        ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' }))
+        : access(path, mode),
     ).mock
     syncBuiltinESMExports()
-    assert.match(await restartReasons(two), /would need node 3 .*no file can be created/)
-    assert.match(await restartReasons(three), /^this node could not start again, .* in .*own3$/)
+    assert.match(await restartReasons(two), /would need node 3 .*its files cannot be written/)
+    assert.match(await restartReasons(three), /^this node could not start again, .* to .*own3\/promise$/)
     readOnly.restore()
     syncBuiltinESMExports()
     assert.equal(await restartReasons(two), '')

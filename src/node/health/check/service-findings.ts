@@ -125,8 +125,8 @@ export function serviceFindings(
   const unknown: Finding[] =
     late.length === 0 ? [] : [{ status: 'unknown', kind, nodeIds: late, summary, remedy: 'read the log there' }]
   const unwritable = [...view.reports].flatMap(([nodeId, { unwritableFolder: folder }]): Finding[] => {
-    const summary = `${nodesOf(view, [nodeId])} cannot create files in ${folder}, so it would fail in the next election`
-    const remedy = 'check the mount, owner, mode and attributes of that folder'
+    const summary = `${nodesOf(view, [nodeId])} cannot write to ${folder}, so it would fail in the next election`
+    const remedy = 'check the mount, owner, mode and attributes of that path'
     return folder === undefined ? [] : [{ status: 'warning', kind: 'storage', nodeIds: [nodeId], summary, remedy }]
   })
   const unused = warnings.map(

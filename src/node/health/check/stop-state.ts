@@ -54,7 +54,7 @@ export async function stateObjections(
 export function* storageObjections({ view, nodeId, others }: Stop): Generator<StopObjection> {
   const isFull = (id: number): boolean => view.reports.get(id)?.faults?.some(({ kind }) => kind === 'storage') === true
   const unusable: readonly [string, (id: number) => boolean][] = [
-    ['no file can be created', id => view.reports.get(id)?.unwritableFolder !== undefined],
+    ['its files cannot be written', id => view.reports.get(id)?.unwritableFolder !== undefined],
     // The stop of a node without room takes no room away.
     ['the volume is full or nearly so', id => isFull(id) && !isFull(nodeId)],
   ]

@@ -116,7 +116,7 @@ export async function hostProblems(session: ExplainSession, hasApplications: boo
   const folder = view.reports.get(stop.nodeId)?.unwritableFolder
   return [
     ...objections.map(([, , text]) => `without ${nodesOf(view, [stop.nodeId])}, ${text}`),
-    ...(folder === undefined ? [] : [`this node could not start again, because it cannot create files in ${folder}`]),
+    ...(folder === undefined ? [] : [`this node could not start again, because it cannot write to ${folder}`]),
   ]
 }
 
