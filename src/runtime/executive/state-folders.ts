@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import type { ServiceReport } from '../observe/member-report.js'
 import type { HostInspection } from './node-reporter.js'
 
-/** The file in which a replica records its vote. It is opened again in each election. */
-const VOTE_FILE = 'promise'
+/** The files that a replica opens for writing, at its start or in an election. Others may belong to the user. */
+const WRITTEN_FILES = /^(lock|promise|manifest|reserve|log-\d+)$/
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EROFS']
 /** With less free space, a node has no room to compact one large value, and refuses it once a commit needs its disk. */
 const FREE_BYTES_MIN = 4 << 20
@@ -32,20 +32,24 @@ export async function inspectFolders(
   const isFull = ({ blocks, bavail, bsize, files, ffree }: StatsFs): boolean =>
     (blocks > 0 && bavail * bsize < FREE_BYTES_MIN) || (files > 0 && ffree < FREE_INODES_MIN)
   const isVolumeFull = volumes.some(volume => volume !== undefined && isFull(volume))
-  return { unwritableFolder: await findUnwritableFolder(folders), isVolumeFull }
+  return { unwritableFolder: await findUnwritable(folders), isVolumeFull }
 }
 
-/** The first of these folders, of their subfolders, or of the vote files in them, that refuses writes. */
-async function findUnwritableFolder(folders: readonly string[]): Promise<string | undefined> {
-  for (const folder of folders) {
-    const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
+/** The first of these folders, of their subfolders, or of the replicas' files in either, that refuses writes. */
+async function findUnwritable(paths: readonly string[], depth = 2): Promise<string | undefined> {
+  for (const path of paths) {
+    const code = await access(path, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code)
+    if (REFUSALS.includes(code)) return path
+    const entries = depth > 0 ? await readdir(path, { withFileTypes: true }).catch(() => []) : []
     // A mount point has lost+found, which belongs to root.
-    const inner = entries.filter(entry => entry.isDirectory() && entry.name !== 'lost+found')
-    const all = [folder, ...inner.map(({ name }) => join(folder, name))]
-    for (const path of all.flatMap(each => [each, join(each, VOTE_FILE)])) {
-      const code = await access(path, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code)
-      if (REFUSALS.includes(code)) return path
-    }
+    const inner = entries.filter(entry =>
+      entry.isDirectory() ? depth > 1 && entry.name !== 'lost+found' : WRITTEN_FILES.test(entry.name),
+    )
+    const found = await findUnwritable(
+      inner.map(({ name }) => join(path, name)),
+      depth - 1,
+    )
+    if (found !== undefined) return found
   }
   return undefined
 }

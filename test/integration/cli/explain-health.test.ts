@@ -75,7 +75,9 @@ describe('corosync-explain health', () => {
     // Root may write anywhere, so the mode of a folder would not do.
     const { access } = promises
     const refuse = (path: PathLike, mode?: number) =>
-      /-3\/maps$/.test(`${path}`) ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' })) : access(path, mode)
+      /-3\/maps\/lock$/.test(`${path}`)
+        ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' }))
+        : access(path, mode)
     const { mock } = t.mock.method(promises, 'access', refuse)
     syncBuiltinESMExports()
     await reaches(/^1 WARNING: node 3 .* cannot write to /, ...first)
