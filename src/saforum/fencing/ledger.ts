@@ -1,4 +1,4 @@
-// The SA Forum locks that one process holds or has lost (spec: ais 7.9). In: grants, releases and losses. Out: whether
+// The SA Forum locks that one process holds or has lost (spec: ais 7.8). In: grants, releases and losses. Out: whether
 // a lock handle must report an error, and whether a checkpoint may be changed. A client of the coordination server
 // keeps a copy, because the server's ledger ends with the server. Must not know: the replicated state.
 
