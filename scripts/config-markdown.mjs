@@ -39,6 +39,9 @@ function row(schema) {
   return `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
 }
 
+/** Only corosync-qdevice reads these, and a first set-up needs none of them. */
+const DEVICE_TUNING = /^quorum\.device\.(heuristics\.|net\.(?!host|algorithm|tls))/
+
 const HEAD = '| key | values | default | meaning |\n|---|---|---|---|'
 
 function unusedKeys() {
@@ -52,7 +55,7 @@ function unusedKeys() {
 
 export function markdown() {
   const body = sections().map(({ title, introduction, keys }) => {
-    const rows = keys.filter(schema => !(schema.use in UNUSED)).map(row)
+    const rows = keys.filter(schema => !(schema.use in UNUSED) && !DEVICE_TUNING.test(schema.path)).map(row)
     return [`## ${title}`, summary(introduction), [HEAD, ...rows].join('\n')].filter(Boolean).join('\n\n')
   })
   return `${INTRODUCTION}\n${[...body, unusedKeys()].join('\n\n')}\n`
@@ -64,7 +67,7 @@ const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/e
 
 Most clusters need only \`totem.version\`, \`totem.cluster_name\`, \`totem.secauth\`, a \`nodelist\` and \`quorum.provider\`: start from [the example](../../conf/corosync.conf.example.knet). \`corosync -t\` checks the file, and \`-t -v\` prints every effective value and its origin.
 
-The file is \`/etc/corosync/corosync.conf\`, unless \`-c\` names another. \`man corosync.conf\` has the corner cases of each key.
+The file is \`/etc/corosync/corosync.conf\`, unless \`-c\` names another. \`man corosync.conf\` has the corner cases of each key, and the heuristics and further keys of the quorum device.
 
 - Each line holds \`section {\`, \`}\`, \`key: value\` or a \`#\` comment. Quotes and trailing comments become part of a value.
 - Times are in milliseconds unless stated otherwise.
