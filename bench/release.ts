@@ -67,7 +67,10 @@ for (let round = 0; round < rounds; round++) {
   const directory = mkdtempSync(`${options.directory}/corosync-release-`)
   const trios = CLUSTERS.map(setup => new Trio(mkdtempSync(`${directory}/cluster-`), false, setup))
   try {
-    await measure(await Promise.all(trios.map(trio => trio.start(writerId))))
+    // On two slow cores, nine nodes that start at once take longer than their first calls wait.
+    const writers: Store[] = []
+    for (const trio of trios) writers.push(await trio.start(writerId))
+    await measure(writers)
   } finally {
     await Promise.all(trios.map(trio => trio.stop()))
     rmSync(directory, { recursive: true, force: true })
