@@ -1,4 +1,4 @@
-// This process's replica of the event channels (spec: ais 5.3 to 5.7). In: opens, publications and closes. Out: every
+// This process's replica of the event channels (spec: ais 5.3 to 5.6). In: opens, publications and closes. Out: every
 // event, in total order, to the local users of its channel. After a partition, in which the cluster has closed this
 // process's channels, it reopens them. Must not know: handles.
 
