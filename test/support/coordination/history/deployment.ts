@@ -397,6 +397,14 @@ export class Deployment {
   /** To be called after each fault and each repair. */
   review(): void {
     const { nodes } = this.#setup
+    // Locks on disk are dropped when too many nodes of a ring have restarted.
+    const mayDropLocksIn = (ring: readonly number[]): boolean =>
+      !mayForget(this.#setup) &&
+      !this.isMajority(this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled))
+    // A majority also drops the locks of the holders that are out of its ring just then.
+    const majorityMayDropLocks = this.hosts.some(
+      ({ daemon }) => daemon !== undefined && this.isMajority(daemon.ringMembers) && mayDropLocksIn(daemon.ringMembers),
+    )
     for (const { client, daemon, keeper } of this.hosts) {
       if (client === undefined || daemon === undefined) continue
       const ring = daemon.ringMembers
@@ -412,10 +420,8 @@ export class Deployment {
       client.unserved.set(daemon.isFrozen || client.serverBlocked.holds)
       client.unreachable.set(client.unserved.holds || !this.isMajority(ring) || isStalled)
       client.inMinority.set(!this.isMajority(ring))
-      // Locks on disk are dropped when too many nodes of a ring have restarted.
-      const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
-      const mayDropLocks = !mayForget(this.#setup) && !this.isMajority(knowing)
-      client.interrupted.set(mayDropLocks && !this.isSettled)
+      const mayDropLocks = mayDropLocksIn(ring)
+      client.interrupted.set((mayDropLocks || majorityMayDropLocks) && !this.isSettled)
       client.cutOff.set(client.isEnding || !this.isMajority(ring) || mayDropLocks)
       client.stalled.set(!isServed || !this.isMajority(working) || isStalled)
     }
